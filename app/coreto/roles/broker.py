@@ -3,6 +3,9 @@
     clients -> frontend (ROUTER) -> `Dispatch` -> backend (ROUTER) -> Coreto's servers
 
 This file only moves messages. `Dispatch` decides which server gets a request, and `_perform` carries out its effects.
+
+Coreto's servers connect to the backend, and send it `Ready` as their heartbeat. The broker may also have a third socket
+for external servers, such as those of students (see `external_servers`).
 """
 
 from __future__ import annotations
@@ -54,13 +57,14 @@ class BrokerRole(Role):
         external_backends: Sequence[str] = (),
         cluster: str = "",
     ) -> None:
-        """`key`: only servers that have this key get requests. If `key` is None, only servers that run under the same
-        user account get requests. `cluster`: the id of the only cluster that gets requests, or an empty string if it
-        may be any.
+        """`frontends`, `backends`: the addresses to bind for clients, and for Coreto's servers.
+        `external_backends`: the addresses to bind for external servers. Those get all requests if there are no
+        `backends`.
 
-        `owner`: the secret of the user who runs the cluster. A program that knows this secret has the rights of the
-        teacher (see `TEACHER`). `external_backends`: addresses for plain REP servers, which get all requests if there
-        are no `backends`.
+        `key`: if given, only servers that have this key get requests.
+        `owner`: the secret of the user who runs the cluster. A client that knows it has the rights of the teacher. If
+        there is no `key`, only servers that know it get requests.
+        `cluster`: the id of the only cluster that gets requests, or an empty string if it may be any.
         """
         super().__init__("broker", shared.context)
         self._shared = shared
@@ -83,9 +87,11 @@ class BrokerRole(Role):
         self._traffic = BrokerTraffic(name, self._recorder) if self.detailed else None
         """Records every message in the journal; None unless that was asked for."""
         self._dispatch.started_at = time.monotonic()
+        # `self.guard` limits the connections of a port, and `flag` is the option that an error message names.
         frontend = bound_socket(
             self._context, zmq.ROUTER, self._frontends, flag="--frontend", from_clients=True, guard=self.guard
         )
+        # `listen` wakes this thread for the socket's messages, and `link` lets injected network faults act on them.
         self._clients = self.link(self.listen(frontend, reports_sends=True), CLIENTS)
         self._sources = Sources(self, frontend, self._frontends, self._shared.settings.client_rate, self._owner)
         backend = inner_socket(
@@ -102,6 +108,7 @@ class BrokerRole(Role):
         return ExternalServers(self, self._context, self._external_backends, dispatch)
 
     def turn(self, ready: set[Socket], now: float) -> None:
+        """Pass what has arrived to `Dispatch`, and then perform the effects that it returns."""
         if self.has_lost_connection(self._backend):  # ZeroMQ does not say whose, so `Dispatch` probes the servers
             self._dispatch.on_disconnected(now)
         if self._backend in ready:
@@ -182,6 +189,7 @@ class BrokerRole(Role):
                 self._recorder.note(effect.event)
 
     def _to_server(self, link: bytes, message: BackendMessage, now: float) -> None:
+        """Send a message to a server. If that fails, report it to `Dispatch`, and perform what that decides instead."""
         if self._traffic:
             self._traffic.to_server(link, message)
         if not self.send(self._backend, (link, write_backend(message))):
@@ -189,6 +197,7 @@ class BrokerRole(Role):
             self._perform(self._dispatch.flush(now), now)
 
     def _probe(self, link: bytes, now: float) -> None:
+        """Test the connection to a server: a send to a routing id fails if its connection has closed."""
         if not self.send(self._backend, (link, PROBE)):
             self._dispatch.on_broken(link, now)
             self._perform(self._dispatch.flush(now), now)

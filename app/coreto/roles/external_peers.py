@@ -1,4 +1,8 @@
-"""Sends requests to other servers in the course protocol."""
+"""Lets a server send requests to other servers as a client would, in the course protocol.
+
+The servers of one cluster normally use their own protocol (see `peers`). That is not possible in two cases: the
+coordinator synchronizes the clock of an external server, or a new server asks about the cluster that it wants to join.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,8 @@ class _Connection(msgspec.Struct, eq=False):
 class ExternalPeers:
     """Uses one DEALER socket for each address, and sends one request at a time to each.
 
-    A reply does not say which request it answers. So after an unanswered request, the next one uses a new connection.
+    A reply does not say which request it answers: the request id is only remembered here, and is not sent. So after an
+    unanswered request, the next one uses a new connection, on which the late reply cannot arrive.
     """
 
     def __init__(self, worker: Worker, context: Context, key: ClusterKey | None = None) -> None:
@@ -45,7 +50,7 @@ class ExternalPeers:
         connection = connection or self._connect(address)
         if connection is not None:
             connection.pending_request_id = request_id
-            send(connection.dealer, (DELIMITER, body))
+            send(connection.dealer, (DELIMITER, body))  # with the empty frame that a REP socket expects
 
     def receive_replies(self, ready: set[Socket]) -> Iterator[tuple[int, bytes]]:
         """Yield the replies that have arrived, each with the id of the request that it answers."""

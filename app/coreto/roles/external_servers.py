@@ -1,4 +1,8 @@
-"""The broker's socket for external servers: plain REP servers that are not part of Coreto."""
+"""The broker's socket for external servers: plain REP servers that are not part of Coreto.
+
+They all connect to one DEALER, which sends each request to the next of them. `ExternalDispatch`, a state machine,
+decides which requests go there, and remembers the client that waits for each. This file only moves messages.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ class ExternalServers:
 
     def accept_request(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
+        # A DEALER is writable only while it has a connection with room for a message.
         is_server_connected = bool(self._socket.poll(0, zmq.POLLOUT))
         if not self._dispatch.assign_request(route, raw, is_reachable=is_server_connected):
             return False

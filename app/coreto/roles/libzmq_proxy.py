@@ -3,11 +3,19 @@
     servers in this process ----------------> XSUB -> libzmq's proxy -> XPUB -> subscribers
     publishers on TCP -> `TcpRelay` --------/
 
-libzmq's proxy cannot detect an *endless message*: one whose frames keep arriving until the memory is full. So
-publishers on TCP connections use a separate socket, in a second thread (`TcpRelay`).
+`proxy.make_proxy` decides when it is used. There are two threads:
 
-Of libzmq's commands, only TERMINATE and STATISTICS work alike in all versions: 4.3.5 ignores PAUSE, and pauses on
-RESUME. So a pause terminates libzmq's proxy but keeps its sockets, and a resume starts it again.
+- The thread of `ProxyRole` is inside libzmq's function `zmq_proxy_steerable`. One call of that function is a *run*.
+  During a run the thread obeys only libzmq's own commands, such as TERMINATE, on its control socket.
+- `TcpRelay` does what needs Python. Above all, it guards the TCP ports against an *endless message*: one whose frames
+  keep arriving until the memory is full (see `net.connection_limiter`).
+
+The fault `/pause` cannot use libzmq's commands PAUSE and RESUME, because version 4.3.5 ignores PAUSE, and pauses on
+RESUME. So a pause ends the run but keeps the sockets, and a resume begins a new run:
+
+1. The caller's thread stops the forwarding, reads libzmq's counters, sends TERMINATE, and waits (`_pause_forwarding`).
+2. The proxy's thread returns from libzmq, and sets `_has_paused` (`loop`).
+3. It then waits for `net.worker.RESUME`, which is our own command and not libzmq's (`_wait_for_resume`).
 """
 
 from __future__ import annotations
@@ -33,7 +41,8 @@ _HOLD_COMMAND = b"RESUME" if zmq.zmq_version_info() == (4, 3, 5) else b"PAUSE"
 _STATISTICS_COMMAND = b"STATISTICS"
 """Requests libzmq's counters. The reply has one frame for each."""
 _COUNTERS_RESET = b"reset"
-"""Sent among the replies when libzmq's proxy has returned: its next run counts from 0."""
+"""Our own marker, which `loop` sends on the control socket after each run. It separates the counters of that run from
+those of the next one, which counts from 0."""
 _ACKNOWLEDGEMENT = b""
 """The reply of version 4.3.5 to any other command than STATISTICS."""
 _COUNTER = struct.Struct("=Q")
@@ -48,8 +57,7 @@ ANSWER_MS = 20
 PAUSE_WAIT_SECONDS = 2.0
 """Maximum wait for libzmq's proxy to return after a pause."""
 BYTE_COUNT_RESET_SECONDS = 3600.0
-"""Seconds after which the bytes from each subscriber are counted from 0 again. Until then, all subscriptions of one
-subscriber count as one message."""
+"""Seconds after which the bytes from each subscriber are counted from 0 again (see `_limit_subscribers`)."""
 
 
 class TcpRelay(Role):
@@ -96,11 +104,13 @@ class TcpRelay(Role):
             self._report_sent(now)
 
     def _limit_subscribers(self, now: float) -> None:
+        """Close the connections of subscribers that exceed a limit."""
         self._subscribers.read_events()
         if self._subscribers.is_short_of_files:
             self.on_files_scarce()
-        # A *suspect* is a connection that has sent many bytes, but no whole message that we have seen. Here only libzmq
-        # reads the messages (subscriptions), so a suspect is never cleared. Forget them all now and then instead.
+        # The limiter *suspects* a connection that has sent many bytes, until we read a whole message from it. But only
+        # libzmq reads the subscribers' messages (their subscriptions), so all of them add up as if they were one
+        # endless message. Clear the suspects now and then, or an honest subscriber would be closed in the end.
         if now >= self._next_reset:
             self._next_reset = now + BYTE_COUNT_RESET_SECONDS
             self._subscribers.limits.suspects.clear()
@@ -123,8 +133,7 @@ class TcpRelay(Role):
 
 
 class ProxyRole(Worker):
-    """Runs `zmq_proxy_steerable` of libzmq. One call of it is a *run*: it blocks this thread, and obeys only libzmq's
-    own commands on the control socket. Each run counts the frames that it sends from 0."""
+    """The thread that runs libzmq's proxy. `xsub`, `xpub`: the addresses to bind for publishers and for subscribers."""
 
     def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], sink: Sink = nowhere) -> None:
         super().__init__("proxy", context)
@@ -136,6 +145,8 @@ class ProxyRole(Worker):
         self._is_paused = False
         self._has_paused = threading.Event()
         self._latest_mark = 0
+        """The number of the latest `Mark`: a command by which the supervisor asks us to confirm, with `on_mark`, that
+        all its earlier commands have been carried out."""
         self._frames_of_earlier_runs = 0
         self._frames_of_this_run = 0
         """Frames that libzmq's proxy has sent to subscribers, by its latest reply."""
@@ -184,7 +195,7 @@ class ProxyRole(Worker):
             self._resume_forwarding()
         elif isinstance(command := decode_command(message), Mark):
             self._latest_mark = command.number
-            if not self._is_paused or self._has_paused.is_set():  # otherwise `loop` confirms it
+            if not self._is_paused or self._has_paused.is_set():  # else `loop` confirms it when the run ends
                 self.on_mark(command.number)
         elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
             self._tcp_relay.send_command(message)
@@ -212,8 +223,9 @@ class ProxyRole(Worker):
             super().send_command(RESUME)
 
     def _end_run(self) -> None:
-        super().send_command(_HOLD_COMMAND)  # libzmq forwards between any two commands
-        self._count_sent_publications()  # libzmq is about to forget its counters
+        """Make libzmq's proxy return, and save its counters first, because they are lost with the run."""
+        super().send_command(_HOLD_COMMAND)  # or it would forward more after we have counted
+        self._count_sent_publications()
         super().send_command(_TERMINATE_COMMAND)
 
     def _count_sent_publications(self) -> int:
@@ -235,6 +247,8 @@ class ProxyRole(Worker):
                 (self._frames_of_this_run,) = _COUNTER.unpack(reply[_FRAMES_SENT_INDEX])
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
+        """Create the limiter of the subscribers' port. `TcpRelay` runs it, because this thread will be inside
+        libzmq."""
         self._subscribers = ConnectionLimiter(
             self._context, socket, default_limits(addresses), is_open=has_open_address(addresses)
         )

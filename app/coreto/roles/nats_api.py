@@ -1,7 +1,14 @@
 """The requests that Coreto sends to NATS JetStream, and what their failures mean (docs/en/jetstream.md).
 
-Only the NATS server that leads a stream is sure to have its last message: a *direct* read may reach a copy that is
-behind. So messages are fetched directly, but `inspect` asks the leader before it calls a message missing.
+A cluster may keep its log in a *stream* of NATS: a replicated list of messages, numbered from 1. Each message holds
+some batches of log entries. A server's `Bookmark` has the number of the last message that it has read. Running servers
+use this module through `nats_stream`, and the launcher through `nats_offline`.
+
+NATS elects one of its own servers as the *leader* of a stream; that is not Coreto's coordinator. Only the leader is
+sure to have the last message. A *direct* read may be answered by any NATS server with a copy, even one that is behind.
+So messages are fetched directly, but `inspect` asks the leader before it calls a message missing.
+
+A problem is returned as a `Sentence` with a code such as "stream_gap". Its text is in `texts.error_sentences`.
 """
 
 from __future__ import annotations
@@ -89,12 +96,14 @@ async def connect(urls: Sequence[str], errors: LatestError | None = None, **opti
         return await _open(list(urls), options, errors)
     except NATS_ERRORS:
         raise
-    except Exception as error:  # of any kind, from a damaged file with credentials
+    except Exception as error:
+        # The library raises errors of any type for a damaged credentials file. Callers catch only `NATS_ERRORS`.
         raise nats.errors.Error(repr(error)) from None
 
 
 async def _open_with_login(servers: list[str], login: str, options: dict[str, Any], errors: LatestError) -> Client:
-    """A % in a login may begin an escape such as %40, or be a character of the password. Try the escape first."""
+    """Connect with a login. `p%40ss` may be the URL escape of the password `p@ss`, or the password itself. So try the
+    decoded login first, and then the literal one."""
     decoded = _login_options(login, decode=True)
     literal = _login_options(login, decode=False)
     if decoded != literal:
@@ -143,7 +152,7 @@ def _tls_options() -> dict[str, ssl.SSLContext]:
     context = ssl.create_default_context(cafile=os.environ.get("NATS_CA") or None)
     if certificate := os.environ.get("NATS_CERT"):
         context.load_cert_chain(certificate, os.environ.get("NATS_KEY"))
-    logging.getLogger("asyncio").setLevel(logging.ERROR)  # it warns about the library whenever a connection ends
+    logging.getLogger("asyncio").setLevel(logging.ERROR)  # asyncio would warn whenever a TLS connection ends
     return {"tls": context}
 
 
@@ -222,7 +231,15 @@ async def inspect(
     """Compare the stream with what a server has read. Return what is wrong, if anything, and the description of the
     stream, if it exists. Raise one of the errors in `NATS_ERRORS` if NATS does not answer.
 
-    `thorough`: also compare the contents of the server's last message.
+    `thorough`: also compare the contents of the server's last message. The problems are:
+
+    | code | meaning |
+    |---|---|
+    | "stream_missing" | there is no such stream |
+    | "stream_older" | it ends before the bookmark |
+    | "stream_differs" | the message at the bookmark is not the one that the server has read |
+    | "stream_gap" | the message that the server needs next was deleted |
+    | "stream_incomplete" | other messages were deleted; this server can go on reading |
     """
     try:
         info = await stream.stream_info(name)

@@ -1,4 +1,9 @@
-"""Work on a NATS stream while no server runs: checks it before a start, fills it, and reads it."""
+"""Works on the NATS stream that holds a cluster's log, while none of Coreto's servers runs.
+
+The launcher checks the stream before a start (`describe`). `coreto move-log` fills a new stream (`write`), or copies a
+stream back to the disks (`read`). These methods block: each runs an event loop of its own, and retries failed requests.
+`nats_api` explains streams, bookmarks, and the codes of problems such as "stream_gap".
+"""
 
 from __future__ import annotations
 
@@ -34,8 +39,9 @@ class RetryLimits(NamedTuple):
     """For how many seconds a request is repeated."""
 
     seconds: Mapping[str, float]
-    """By the code of the problem."""
+    """The limit for each of these problems, by its code; 0 means no retry."""
     otherwise: float
+    """The limit for any other problem."""
 
 
 RUNNING = RetryLimits(seconds={"stream_silent": 30.0, "stream_login": 0.0}, otherwise=3.0)
@@ -135,6 +141,7 @@ class Stream:
 
         async def store(stream: JetStreamContext) -> None:
             if (await stream.stream_info(self._name)).state.last_seq == after:
+                # With this header, NATS stores the message only if `after` is still the last one.
                 await stream.publish(self._name, body, headers={"Nats-Expected-Last-Sequence": str(after)})
 
         await self._with_retries(store)

@@ -1,10 +1,11 @@
-"""Decides which problem of a NATS stream is reported to the user. Most problems pass by themselves in a moment.
+"""Decides which problem of the NATS stream a server reports to the user. Most problems pass by themselves in a moment.
 
-A problem has one of two sources:
+A problem is a `Sentence` with a code such as "stream_gap" (see `nats_api.inspect`). `nats_stream` finds it in two ways:
 
-- A periodic check of the stream (`update`). Its problem is first *suspected*, and is *lasting* once every check has
-  found it for its delay in `REPORT_DELAYS`.
-- A *refusal*: NATS has declined to store a message (`on_refused`).
+- By its periodic check of the stream (`update`). Such a problem is first only *suspected*. It is *lasting*, and is
+  reported, once every check has found it for its delay in `REPORT_DELAYS`.
+- By a *refusal*: NATS has declined to store a message (`on_refused`). A check cannot see that, so the refusal is
+  remembered until a later message is stored (`on_stored`).
 """
 
 from __future__ import annotations
@@ -29,7 +30,8 @@ REFUSAL_SECONDS = 30.0
 """A refusal is over when NATS stores a message as long as the refused one, or any message after this many seconds. A
 full account may still accept short messages."""
 _MINOR_PROBLEMS = ("stream_incomplete", "stream_absent")
-"""A refusal is reported in place of these."""
+"""Old messages were deleted, or the stream has not been created yet. If there is also a refusal, that is reported
+instead."""
 
 
 class ProblemReport(NamedTuple):
@@ -46,11 +48,14 @@ class ProblemFilter:
         self.suspected = ""
         """The code of the problem that the latest check has found."""
         self.reported: Sentence | None = None
+        """The problem to show to the user now, if any."""
         self._suspected_since = 0.0
         self._lasting_problem: Sentence | None = None
         self._refusal: Sentence | None = None
         self._refused_bytes = 0
         self._refused_at = 0.0
+        """When NATS last refused a message, in monotonic seconds. `_refused_bytes` is the longest one that it
+        refused."""
 
     def on_refused(self, reason: Sentence, size: int) -> None:
         """NATS has refused to store a message of `size` bytes; 0 if the size is not the cause."""

@@ -1,4 +1,4 @@
-"""Connects one server to the NATS stream that holds its log.
+"""Connects one running server to the NATS stream that holds its log. `nats_api` explains streams and bookmarks.
 
 The client library of NATS needs an event loop, so it runs in a separate thread, which has three tasks:
 
@@ -80,13 +80,13 @@ class StreamLink:
         self._last_body = b""
         """The last message that was handed to the server. The current bookmark is derived from it."""
         self._appends: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(1)
-        """The next message for the stream, as `(after, body)`. A newer one replaces it, because the server repeats
-        entries that are missing."""
+        """The next message for the stream, as `(after, body)`. A newer one replaces it. That loses nothing, because the
+        coordinator appends its entries again until it has read them from the stream."""
         self._connection: Client | None = None
         self._errors = api.LatestError()
         self._problems = ProblemFilter()
         self._last_comparison: object = None
-        """Identifies the stream, the connection and the message of the latest comparison of contents."""
+        """The connection, its number of reconnects, and the bookmark at the latest check of the stream."""
         self._allows_direct_reads = True
         """Whether any NATS server with a copy may answer a fetch, and not only the stream's leader."""
         self._closing = asyncio.Event()
@@ -166,16 +166,19 @@ class StreamLink:
     # Appending.
 
     async def _send_appends(self, connection: Client) -> None:
-        """Send the server's entries to the stream. Only a refusal matters in the reply, so nothing waits for it.
+        """Send the server's entries to the stream. Nothing waits for NATS's reply: the server learns of a success when
+        it reads the message from the stream, and `_on_append_reply` handles a refusal.
 
-        A full NATS account may refuse a long message and still store a short one. So a refusal counts as over only
-        when a message of the refused length is stored (see `ProblemFilter`). A reply does not say that length, so the
-        subject for the reply carries it.
+        A full NATS account may refuse a long message and still store a short one. So a refusal counts as over only when
+        a message of the refused length is stored (see `ProblemFilter`). A reply does not say that length. So we ask
+        NATS to send the reply to a subject (its word for an address) that ends with the length.
         """
         inbox = connection.new_inbox()
         await connection.subscribe(f"{inbox}.*", cb=self._on_append_reply)
         while True:
             after, body = await self._appends.get()
+            # With this header, NATS stores the message only if `after` is still the last one. So a replaced coordinator
+            # cannot write after its successor.
             headers = {"Nats-Expected-Last-Sequence": str(after)}
             try:
                 # The first append also creates the stream. This cannot replace a lost stream with an empty one: a
@@ -317,7 +320,8 @@ class StreamLink:
 
 
 async def _cancel_all_tasks(own_tasks: set[asyncio.Task[None]]) -> None:
-    """Cancel our own tasks, then those that the library has left. It sometimes swallows a cancellation, so repeat."""
+    """Cancel our own tasks, and then those that the NATS library has left running. The library sometimes ignores a
+    cancellation, so repeat it until all tasks have ended."""
     while True:
         remaining_tasks = {task for task in own_tasks if not task.done()}
         if not remaining_tasks:

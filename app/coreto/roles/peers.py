@@ -1,7 +1,10 @@
 """The connections of one server to its peers: the other servers of its cluster, known by their replica ids.
 
-A socket's monitor reports a broken connection, so that a follower can call an election without waiting for its timeout
-(rule E5 of docs/design/replication.md).
+These connections only send. What a peer sends to us arrives at our own port (see `server_ports`).
+
+Each socket on TCP has a *monitor*: a second socket, on which ZeroMQ reports when the connection opens or breaks. So a
+follower whose coordinator was killed can call an election at once, without waiting for its timeout (rule E5 of
+docs/design/replication.md).
 """
 
 from __future__ import annotations
@@ -39,6 +42,7 @@ class _Peer(msgspec.Struct):
     monitor: Socket | None
     """The monitor of the socket; None for a peer in this process."""
     link: Link
+    """The DEALER, wrapped so that injected network faults act on it."""
     address: str
     last_used: int = 0
     """The number of the latest message to this peer, counted over all peers."""
@@ -82,7 +86,7 @@ class Peers:
 
     def send(self, replica: str, frame: bytes) -> None:
         """Send a message to a peer. While the first connection is being opened, messages are kept. After that, a
-        message that cannot be sent is dropped."""
+        message that cannot be sent is dropped, as the network might drop it."""
         peer = self._peers.get(replica)
         if peer is not None:
             self._send_count += 1
@@ -125,7 +129,8 @@ class Peers:
             self._disconnect(replica)
 
     def _open_dealer(self, address: str) -> Socket:
-        # Each socket has its own routing id: messages may still wait in the connection of the one that it replaces.
+        # Without a key, the routing id proves to the peer that the same user runs us. Each socket gets a new id,
+        # because the connection that it replaces may still hold messages under the old one.
         routing_id = self._owner.new_peer_id(address) if self._owner else b""
         monitor_events = MONITOR_EVENTS if _uses_tcp(address) else 0
         dealer = connected_socket(

@@ -3,6 +3,11 @@
 There are two implementations, and `make_proxy` chooses one. `GuardedProxyRole` forwards in Python. So it can require
 the cluster's key from publishers, and translate publications into a dialect. If the servers run in this process,
 libzmq's own proxy is faster (see `libzmq_proxy`).
+
+    servers -> XSUB (the addresses `xsub`) -> proxy -> XPUB (the addresses `xpub`) -> subscribers
+
+A dialect is another format for the messages (see `wire.dialect`). `ViewRole` is a subclass of `GuardedProxyRole`, and
+overrides the methods that get the publications.
 """
 
 from __future__ import annotations
@@ -66,6 +71,7 @@ class GuardedProxyRole(Role):
     def open_subscriber_socket(self, flag: str) -> None:
         """Bind the addresses for subscribers. `flag`: the command-line option that sets them."""
         self._view = View(self._dialect.publications) if self._dialect else None
+        """The state machine that translates publications into the dialect; None to forward them unchanged."""
         self._recorder = Recorder(self.name, self._sink)
         self._subscriptions = Subscriptions(self, self._context, self._xpub_addresses, flag)
 

@@ -1,7 +1,11 @@
 """A server's PUB socket, and whether it is connected to the proxy.
 
-A PUB socket drops messages silently while it has no connection, so only its monitor shows that a firewall has closed
-the proxy's port. ZeroMQ's heartbeats, or without a key TCP's timeout, end a dead connection within seconds.
+A PUB socket drops messages silently while it has no connection. So if a firewall closes the proxy's port, the server
+would lose its publications without noticing. This class watches the socket's *monitor*, a second socket on which ZeroMQ
+reports when the connection opens or breaks. The server passes the result to its node.
+
+A connection that dies without being closed is reported too, within seconds: by ZeroMQ's heartbeats if the cluster has a
+key, and otherwise by a timeout of TCP (see `net.sockets.connected_socket`).
 """
 
 from __future__ import annotations
@@ -31,9 +35,12 @@ class ProxyPublisher:
         self._context = context
         self._key = key
         self._monitored: Socket | None = None
+        """The PUB socket that `_monitor` reports on. Both are None for a proxy in this process."""
         self._monitor: Socket | None = None
         self._is_connected: bool | None = None
+        """What the monitor has reported last; None before its first report."""
         self._opened_at = 0.0
+        # The link calls `_open` now, and again whenever the proxy moves, or restarts in this process.
         self.link = worker.connect("proxy", address, self._open)
 
     def reaches_proxy(self, now: float) -> bool | None:
@@ -49,7 +56,9 @@ class ProxyPublisher:
         """Empty the monitor's queue, which would otherwise keep waking the thread."""
         for frames in self._worker.receive(self._monitor, DRAIN_MAX) if self._monitor else ():
             (event,) = _EVENT.unpack_from(frames[0])
-            # A student's proxy may have a ZeroMQ without handshakes. With a key, a bare connection proves nothing.
+            # EVENT_CONNECTED only means that TCP has connected. With a key, wait for the handshake, in which the proxy
+            # may still reject us. Without a key it must be enough, because a student's proxy may use an old ZeroMQ that
+            # has no handshake.
             if event != zmq.EVENT_CONNECTED or self._key is None:
                 self._is_connected = event != zmq.EVENT_DISCONNECTED
 

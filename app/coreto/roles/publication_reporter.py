@@ -1,4 +1,4 @@
-"""Records the work of a proxy in the journal."""
+"""Records in the journal how many publications a proxy has sent. Both proxies use it: `proxy` and `libzmq_proxy`."""
 
 from __future__ import annotations
 

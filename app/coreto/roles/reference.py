@@ -1,10 +1,10 @@
 """The driver of the reference, which gives each server a rank and lists the live servers.
 
-This file only moves messages and stores data.
+This file only moves messages and stores data. The state machine `Registry` decides the replies.
 
 Without a key, everybody uses one port. If the cluster has a key, its servers use a port that requires the key (see
-`net.security`). All other programs use the *client port*, and count as external: they cannot change those servers'
-data.
+`net.security`). All other programs use the *client port*, and count as external. They can register and read the list
+too, but cannot change the rank or the address of a server that has the key.
 """
 
 from __future__ import annotations
@@ -33,10 +33,12 @@ from coreto.wire.message_ids import other_message_id
 from coreto.wire.names import printable
 
 _CLIENT_PORT_ROUTE = b"door"
-"""Put in front of the route of a request from the client port, so that the reply leaves through the same socket."""
+"""An arbitrary marker. It is put in front of the route of a request from the client port, so that `_reply` sends the
+reply through the same socket."""
 
 PERIODIC_SERVICES = frozenset({"heartbeat", "list"})
-"""The services that count as heartbeats in the journal: they are recorded only while heartbeats are."""
+"""The requests that servers repeat all the time. They would flood the journal, so it records them only while it records
+heartbeats (see `journal.heartbeat_window`)."""
 
 
 class ReferenceRole(Role):
@@ -147,13 +149,15 @@ class ReferenceRole(Role):
             send(self._socket, (*route, body))
 
     def _record_request(self, raw: bytes) -> None:
+        """Record a request in the journal. The Lamport timestamp and the sender's name make up the id of the message,
+        by which a diagram connects its sending with its arrival."""
         if service_of(raw) in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return  # cheaper than reading the whole request
         incoming = read(raw)
         if incoming.service in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return
         user = getattr(incoming.request, "user", "")
-        stamp = incoming.clock or 0  # the Lamport timestamp, which identifies the message together with its sender
+        stamp = incoming.clock or 0
         message_id = other_message_id(user, stamp) if user else ""
         kind = printable(incoming.service)
         self._recorder.note(
@@ -169,13 +173,15 @@ class ReferenceRole(Role):
 
     def _persist(self, effect: Persist) -> None:
         try:
+            # While we wait for the disk, the other roles of this process may run, and the stall guard keeps our
+            # sockets' queues from filling up.
             with self.turn_taker.suspended, self._stall_guard:
                 self._store.persist(effect)
         except DiskError as error:
             self._halt(error)
 
     def _read_lamport(self) -> int:
-        """There is no registry yet if `open` halts."""
+        """Return the Lamport value for an event of the journal. It is 0 if `open` halts before the registry exists."""
         return self._registry.lamport if hasattr(self, "_registry") else 0
 
     def _halt(self, error: DiskError) -> NoReturn:

@@ -6,7 +6,10 @@ The teacher's programs share a secret, and prove it in the routing id of their c
 |---|---|
 | with a valid proof, from this computer | `TEACHER` |
 | the same, from a program that forwards for another computer, such as a phone | that computer's address |
-| any other | the address that it comes from, or an empty string if that says nothing |
+| any other | the IP address that it comes from |
+
+The address is an empty string if it cannot tell users apart: for a client in this process, and in a cluster that
+listens only on loopback and has no rate limit.
 """
 
 from __future__ import annotations
@@ -32,7 +35,9 @@ class Sources:
     ) -> None:
         """`addresses`: where the socket is bound. `rate`: the limit for one client, or 0. `owner`: the secret of the
         user who runs the cluster, or None if nobody is the teacher here."""
-        # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
+        # The teacher can mute a computer. On loopback every client is at 127.0.0.1, so muting it for one user would
+        # mute them all. There the address is ignored, unless a rate limit needs it to count the writes of each
+        # computer.
         is_loopback_only = not any(map(is_network_address, addresses))
         ignored_address = LOOPBACK if is_loopback_only and not rate else ""
         self._client_hosts = worker.track_client_hosts(socket, ignored_address)
@@ -51,12 +56,13 @@ class Sources:
         return self._source_by_verified_id[connection]
 
     def _verify(self, connection: bytes) -> str:
+        """Return the source of a connection whose routing id claims to have a proof."""
         sender = self._client_hosts.address_of(connection)
-        # Students who use the teacher's account on other computers know the secret too. So the secret is accepted only
-        # from this computer.
+        # In a lab, students may be logged in to the teacher's account on other computers, and can then read the secret.
+        # So it is accepted only from an address of this computer.
         if self._owner is None or not has_address(sender):
             return sender
         stated_machine = self._owner.machine_of(connection)
         if stated_machine is None:  # the proof is wrong
             return sender
-        return stated_machine or TEACHER
+        return stated_machine or TEACHER  # empty: the program forwards for nobody

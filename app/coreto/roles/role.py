@@ -1,6 +1,8 @@
 """The base class of the roles, and what they share.
 
-The program that supervises a role sends it commands, such as "apply these network faults" or "your peer has restarted".
+A role is a `Worker` (see `net.worker`): a thread that creates its sockets in `open`, and then calls `turn` whenever a
+message arrives or a timer is due. `Role` adds the commands that the supervisor sends to every role, such as "apply
+these network faults" or "your peer has restarted" (see `net.role_commands`).
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from coreto.net.worker import Worker
 from coreto.texts import Catalogue, ExplainedError, Sentence
 
 DRAIN_MAX = 256
-"""Maximum messages read from one socket in one loop iteration (architecture.md §3)."""
+"""Maximum messages read from one socket in one turn, so that a busy socket cannot starve the others or the timers."""
 
 
 class Shared(NamedTuple):
@@ -60,7 +62,7 @@ class HaltError(ExplainedError):
 
 
 class MachineClock(ApplicationClock):
-    """The wall clock of the computer."""
+    """The wall clock of the computer, for the roles whose clocks are not synchronized: the broker and the reference."""
 
     def __init__(self) -> None:
         super().__init__(time.time() - time.monotonic())
@@ -80,6 +82,7 @@ class Role(Worker):
         match decode_command(message):
             case PutFaults(faults):
                 self.faults.replace_all(faults)
+            # Inside one process, ZeroMQ does not reconnect to a restarted role by itself.
             case RoleRestarted(name):
                 for link in self._links:
                     if link.peer == name and isinstance(link, OutgoingLink):
@@ -89,7 +92,7 @@ class Role(Worker):
             case Mark(number):  # the sender wants to know when all earlier commands are done
                 self.on_mark(number)
             case RecordMessages() as command:
-                self.detailed = True
+                self.detailed = True  # from now on, the journal gets every message, and not only the main events
                 self.on_command(command)
             case RecordHeartbeats(seconds):
                 self.heartbeats.extend(seconds)

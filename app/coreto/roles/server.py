@@ -1,12 +1,16 @@
-"""A server: one thread with its sockets and its database. It runs the phases of a server in order.
+"""A server: one thread with its sockets and its database. It runs the *phases* of a server in order.
 
     empty folder -> Founding or Joining --+-> (Repairing) -> Serving
     folder with an identity --------------/        ^------------/  damage is found
 
-Each incarnation begins with `Repairing` or `Serving`.
+The current phase gets every turn of the thread. `Founding` and `Joining` (in `server_bootstrap`) give a new server its
+identity. `Repairing` and `Serving` (in `server_phases`) drive the state machines `Repair` and `Node`. This file opens
+the sockets and the database for them, changes from one phase to the next, and carries out the supervisor's commands.
 
-Its last sections serve optional features, and can be skipped at first: following the first machine of a lab, a log in a
-stream, and the journal.
+An *incarnation* is one start from the data on the disk, with a new state machine. The thread begins another incarnation
+whenever that data has been replaced: after a repair, after a snapshot, and after damaged tables were discarded.
+
+The last two sections serve optional features, and can be skipped at first: a log in a NATS stream, and a lab.
 """
 
 from __future__ import annotations
@@ -97,6 +101,7 @@ class ServerRole(Role):
         self.clock = clock or ApplicationClock(time.time() - time.monotonic(), resolution=resolution)
         """The application clock. It keeps running when the server restarts."""
         self.disk = StorageFaults(self._killed, self._stopping, self.abort, self.turn_taker.suspended)
+        """The injected faults of the disk."""
         self._store: ServerStore | None = None
         self._sockets: ServerSockets | None = None
         self._startup: Startup | None = None
@@ -110,15 +115,17 @@ class ServerRole(Role):
         """Whether to keep `status` up to date. The program that reads it sets this."""
         self._next_status = 0.0
         self._follow_command: Follow | None = None
+        """The latest command that names the lab's first machine. It is kept for the `Serving` of later incarnations."""
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
-        """Returns the reply to a message that names a new first machine, from a connection with the teacher's key. Set
-        this before the start."""
+        """Handles the call with which another machine of a lab takes over as the first machine, and returns the reply
+        (see `core.take_over`). Set this before the start."""
         self.expects_higher = False
         """Whether a server of higher rank is starting too, so the first election should wait for it. Set this before
         the start."""
 
     def send_command(self, message: bytes) -> None:
-        """A new delay of the disk also applies to the write in progress, during which the thread reads no commands."""
+        """Queue a command for the thread. A `SlowDisk` is also applied at once, in the caller's thread: the server
+        reads no commands during a slow write, so otherwise nothing could shorten that write."""
         if isinstance(command := decode_command(message), SlowDisk):
             command.apply_to(self)
         super().send_command(message)
@@ -204,10 +211,12 @@ class ServerRole(Role):
                 command.apply_to(self)
 
     def skew(self, seconds: float) -> None:
+        """Apply an injected fault: make the application clock wrong by `seconds`."""
         self.clock.skew(seconds)
         self._recorder.note(ClockSet(role="server", name=self.name, seconds=seconds))
 
     def drift(self, ppm: float) -> None:
+        """Apply an injected fault: make the application clock run fast or slow, by `ppm` parts per million."""
         self.clock.drift(time.monotonic(), ppm)
 
     # Phases.
@@ -255,6 +264,7 @@ class ServerRole(Role):
         return serving
 
     def _discard_tables(self, store: ServerStore, error: WrongTablesError) -> None:
+        """Empty the damaged derived tables. The next incarnation fills them again by applying the log."""
         store.discard_tables()
         self._recorder.note(TablesDiscarded(role="server", name=self.name, reason=error.reason, table=error.table))
 
@@ -266,8 +276,10 @@ class ServerRole(Role):
         return Repairing(repair, sockets, store, self._recorder)
 
     def _environment(self, sockets: ServerSockets) -> Environment:
-        # The other servers of a lab are known only to the reference. A server that has lost its disk needs them,
-        # because those on its own computer may all be down. A cluster with a key may be a lab.
+        """Return what a state machine needs besides its stored data: clocks, random numbers and settings."""
+        # `coreto up` configures only its own servers as `peers`. In a lab there are others, which only the reference
+        # knows. A server that has lost its disk needs those if the ones here are all down. Any cluster with a key may
+        # be a lab.
         asks_reference_for_peers = not self._addresses.peers or self._addresses.key is not None
         return Environment(
             self.clock,
@@ -321,10 +333,12 @@ class ServerRole(Role):
     # Other computers and other users.
 
     def _describe_first_machine(self) -> bytes:
+        """Return the encoded description of the first machine that this server follows, or nothing if it knows none."""
         command = self._follow_command
         return encode_command(command.first) if command and command.first else b""
 
     def _follow(self, command: Follow) -> None:
+        """Use the broker, the proxy and the reference of the first machine that the command names."""
         self._follow_command = command
         if command.host and self._sockets is not None:
             self._sockets.follow(command.host)

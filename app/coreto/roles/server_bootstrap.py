@@ -2,9 +2,12 @@
 
 Both phases end when the server knows its bootstrap record. Until then it refuses all requests.
 
-- `Founding` (`--genesis N`): register at the reference, until N servers have. If the reference cannot tell who they
-  are, the servers announce themselves to each other through the proxy.
+- `Founding` (`--genesis N`): register at the reference, until N servers have. An external reference does not say who
+  they are; then the servers announce themselves to each other through the proxy.
 - `Joining`: get the list of servers from the reference, and ask those about their cluster.
+
+The state machines `ClusterBootstrap` and `ClusterDiscovery` decide; the classes here carry their messages. `ServerRole`
+calls `turn` until `bootstrap_record` is set, and then stores that record.
 """
 
 from __future__ import annotations
@@ -42,7 +45,8 @@ class WithoutCluster:
         """The Lamport clock of the server until the server runs as a `Node`."""
         self.bootstrap_record: BootstrapRecord | None = None
         self.addresses: tuple[str, ...] = ()
-        """Replica id and address of each peer, alternating."""
+        """The replica id and the address of each first server, alternating. Empty unless the servers have announced
+        themselves through the proxy."""
 
     def status(self, _now: float) -> dict[str, Any]:
         return {}
@@ -51,6 +55,7 @@ class WithoutCluster:
         return self.lamport.send(), time.time()
 
     def _refuse_requests(self) -> None:
+        """Answer the clients' requests with "no_coordinator", and drop the messages of peers."""
         for message in self._sockets.ports.from_peer_port():
             if not isinstance(message, PeerMessage):
                 self._refuse(message)
@@ -65,7 +70,7 @@ class WithoutCluster:
 
 
 class Founding(WithoutCluster):
-    """Waits for the other servers of a new cluster (replication.md M0)."""
+    """Waits until all first servers of a new cluster are known (rule M0 of docs/design/replication.md)."""
 
     def __init__(
         self, name: str, replica: str, cluster_size: int, sockets: ServerSockets, catalogue: Catalogue
@@ -121,7 +126,7 @@ class Founding(WithoutCluster):
 
 
 class Joining(WithoutCluster):
-    """Searches for a running cluster to join (replication.md M1)."""
+    """Searches for a running cluster to join (rule M1 of docs/design/replication.md)."""
 
     def __init__(self, name: str, replica: str, reference: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
         super().__init__(name, replica, sockets, catalogue)
@@ -153,7 +158,7 @@ class Joining(WithoutCluster):
             )
         elif discovery.has_other_version:
             raise StoreError(Sentence("other_version"))
-        elif discovery.has_timed_out(now) and discovery.server_requests():
+        elif discovery.has_timed_out(now) and discovery.server_requests():  # servers are listed, but none answers
             raise StoreError(
                 _(
                     "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "

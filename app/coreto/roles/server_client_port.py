@@ -3,13 +3,14 @@
 Clients do that while the broker is down (docs/design/replication.md §7). A client that exceeds its rate gets the error
 `overloaded`, after a delay that keeps it from retrying at once.
 
-A cluster that is open to the network has a key. That gives three kinds of senders:
+A cluster that is open to the network has a key, and one on loopback has none. That gives three kinds of senders. A
+*trusted* one may change the voters as if it were the teacher, and may set a clock far from the true time:
 
 | sender | trusted | rate limit |
 |---|---|---|
 | a server, which has the key | yes | no |
 | a client of a cluster with a key | no | yes |
-| a client of a cluster without a key | yes, so it may add and remove voters | yes |
+| a client of a cluster without a key | yes | yes |
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from coreto.wire.services import MEMBERSHIP_CHANGES, TEACHER, Incoming
 
 
 class ServerClients:
-    """Passes the requests at a server's own ports to its node, with their source, and within the limit on the rate."""
+    """Passes the requests that arrive at a server's own ports to its state machine, the `Node`. It adds the source of
+    each request, and enforces the rate limit."""
 
     def __init__(self, node: Node, sockets: ServerSockets) -> None:
         self._node = node
@@ -60,7 +62,7 @@ class ServerClients:
             self._rate_limit.delay_refusal(connection, (route, incoming), now)
 
     def tick(self, now: float) -> None:
-        """Send the refusals that are due."""
+        """Send the delayed `overloaded` replies that are due."""
         node = self._node
         for route, incoming in self._rate_limit.pop_due_refusals(now):
             data = error_data("overloaded", "overloaded", node.catalogue)

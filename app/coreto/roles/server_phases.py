@@ -1,4 +1,13 @@
-"""The phases of a server that belongs to a cluster: `Serving`, and before it `Repairing` if its log is damaged."""
+"""The phases of a server that belongs to a cluster: `Serving`, and before it `Repairing` if its log is damaged.
+
+Each phase is the driver of one state machine: `Serving` of the `Node`, and `Repairing` of a `Repair`. `ServerRole` (in
+`server`) calls the `turn` of the current phase. Read `Serving.turn` first. It has three steps:
+
+1. Read the sockets, and pass each message to the node.
+2. Let the node check its timers (`tick`), and decide what to do (`flush`).
+3. Perform its effects in order (`_perform`). After a `Persist`, report to the node that the data is on the disk. The
+   node then releases the messages that had to wait for that, as further effects.
+"""
 
 from __future__ import annotations
 
@@ -132,6 +141,7 @@ class Serving:
         self._storage_faults = storage_faults
         self._recorder = recorder
         self._traffic: ServerTraffic | None = None
+        """Records every message in the journal; None unless that was asked for."""
         if recorder.detailed:  # the journal wants every message, and not only the important events
             self.record_messages()
         self._halt = halt
@@ -159,8 +169,8 @@ class Serving:
             messages += sockets.ports.from_peer_port()
             messages += sockets.ports.from_client_port()
         clock_replies = list(sockets.from_external_peers(ready)) if has_rare_input else ()
-        # Read the time only now that all messages with clock readings have arrived. Then their error is at most half a
-        # round trip (Berkeley).
+        # Take the time again, after the messages have been read. Clock synchronization (Berkeley) uses it as their time
+        # of arrival. An earlier time would make a round trip, and so the bound of a reading's error, seem too small.
         now = time.monotonic()
         node.wake(now, wall_time(now))
         if has_rare_input:
@@ -169,11 +179,13 @@ class Serving:
         self._receive_frequent(messages, now)
         if has_rare_input:
             self._receive_rare(now)
-        elif now >= self._proxy_link_due_at:  # without the reference's replies, there may be no rare input for long
+        # `_receive_rare` also checks the link to the proxy. But if the reference is down, it may not run for long.
+        elif now >= self._proxy_link_due_at:
             self._read_proxy_link(now)
         if now >= self._clients.deadline():
             self._clients.tick(now)
-        if self._stream is not None and not node.is_applying:  # messages read too early would fill the memory
+        # Read more of the NATS stream only when its earlier entries are applied, or they would pile up in memory.
+        if self._stream is not None and not node.is_applying:
             self._read_stream(self._stream, now)
         for number, data in clock_replies:
             node.berkeley.on_external_reply(number, data, now)
@@ -186,7 +198,8 @@ class Serving:
             self._check_disk(now)
 
     def _check_disk(self, now: float) -> None:
-        """Check that the files are still in place. If a step of the scrub is due, that includes this check."""
+        """Check that nobody has moved or deleted the server's files. If a step of the scrub is due, take that instead:
+        it includes this check."""
         scrub_seconds = SCRUB_SECONDS if self._has_written else IDLE_SCRUB_SECONDS
         self._files_checked_at = now
         self._has_written = False
@@ -211,8 +224,11 @@ class Serving:
         self._traffic = self._traffic or ServerTraffic(self.node, self._recorder)
 
     def leave(self, now: float) -> None:
-        """Send the messages that announce a normal shutdown. Store what only a NATS stream has, because users are told
-        to stop a cluster whose stream loses messages."""
+        """Send the peers the messages that announce a normal shutdown.
+
+        If the log is in a NATS stream, also write the entries that are not on our disk yet. Users are advised to stop a
+        cluster whose stream loses messages, and the servers' files may then be the only copy.
+        """
         self.node.leave()
         if self._stream is not None:
             self.node.write_rest(now)
@@ -224,6 +240,7 @@ class Serving:
                     self._store.persist(effect)
 
     def _receive_frequent(self, messages: list[AnyPeerMessage | RoutedRequest], now: float) -> None:
+        """Pass on the messages from peers and clients, and then those from the broker."""
         for message_or_request in messages:
             if isinstance(message_or_request, PeerMessage):
                 was_handled = self.node.on_peer(message_or_request, now)
@@ -244,6 +261,7 @@ class Serving:
         self.node.on_proxy_link(is_connected=self._sockets.publisher.reaches_proxy(now))
 
     def _receive_rare(self, now: float) -> None:
+        """Pass on what has come from an external broker, from the reference, and from the proxy."""
         self._read_proxy_link(now)
         for route, raw in self._sockets.from_external_broker():
             self.node.on_request(route, raw, now, trusted=False, source="")
@@ -274,7 +292,7 @@ class Serving:
             if node.has_effects:
                 for effect in node.take(now):
                     self._perform(effect, now)
-            elif node.unfinished:
+            elif node.unfinished:  # the node's `flush` has asked to be called again
                 node.flush(now)
             else:
                 break

@@ -3,6 +3,13 @@
 If the cluster has a key, there are two: the peer port requires the key, and the client port is open (see
 `net.security`). Without a key there is only the peer port, and clients use it too. A peer then proves with its routing
 id that it belongs to the same user (see `OwnerSecret`).
+
+So the peer port carries three kinds of messages, which `from_peer_port` tells apart:
+
+- messages of the servers' own protocol, such as votes and log entries;
+- requests in the course protocol, which get a reply;
+- in a lab, the messages with which machines agree on the first machine (see `core.take_over`): the question
+  `WHOM_DO_YOU_FOLLOW`, and the call to follow another machine, which needs the teacher's key.
 """
 
 from __future__ import annotations
@@ -31,7 +38,8 @@ from coreto.wire.peer import AnyPeerMessage, read_peer
 PROVEN_MAX = 1024
 """Maximum routing ids whose proof is remembered."""
 _CLIENT_PORT_ROUTE = b"door"
-"""Put in front of the route of a request from the client port, so that the reply leaves through the same socket."""
+"""An arbitrary marker. It is put in front of the route of a request from the client port, so that `reply` sends the
+reply through the same socket."""
 
 RoutedRequest = tuple[Route, bytes]
 """The route to the sender, and a request in the course protocol. A plain tuple, because each request makes one."""
@@ -58,7 +66,8 @@ class ServerPorts:
             self._peer_socket = inner_socket(
                 context, zmq.ROUTER, addresses, flag="--bind", key=None, guard=self._guard_shared
             )
-            # A peer reconnects with the same routing id, perhaps before its old connection is closed here.
+            # A peer reconnects with the same routing id, perhaps before its old connection is closed here. With this
+            # option the new connection takes over the id; by default it would be ignored.
             self._peer_socket.router_handover = True
             self.sockets = [self._peer_socket]
         else:
@@ -76,6 +85,8 @@ class ServerPorts:
         self._required_owner = owner if key is None else None
         """The secret that peers must prove, if any."""
         self._bound_addresses = (*addresses, self._peer_socket.get_string(zmq.LAST_ENDPOINT))
+        """A peer's proof is valid only for the port that it connects to. The last address has the real port, in case
+        the system chose it."""
         self._proven_connections: set[bytes] = set()
         self._teacher_connection = b""
         """The routing id of the latest connection with the teacher's key."""
@@ -159,7 +170,8 @@ class ServerPorts:
         self._worker.guard(socket, addresses)
 
     def _recognise_teacher(self, routing_id: zmq.Frame) -> None:
-        """Called with the first frame of each message. Remember its connection if that has the teacher's key."""
+        """Called with the first frame of each message on the peer port. If its connection has proved the teacher's key,
+        remember it as `_teacher_connection`."""
         # Anybody can choose such a routing id. But the property "User-Id" is set by our own handler of ZeroMQ's
         # authentication protocol (ZAP), after it has checked the key.
         if routing_id.bytes.startswith(TEACHER_ID):

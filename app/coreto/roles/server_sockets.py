@@ -10,6 +10,9 @@
 | a SUB | the proxy | announcements of the coordinator |
 | a ROUTER | an external broker | clients' requests with their replies |
 | `ExternalPeers`: a DEALER for each | any server | requests in the course protocol, such as `clock` |
+
+The phases of a server (`server_phases`, `server_bootstrap`) send and receive only through `ServerSockets`. The sockets
+to other roles are wrapped in *links*, through which injected network faults act (see `net.links`).
 """
 
 from __future__ import annotations
@@ -57,6 +60,7 @@ class ServerAddresses(msgspec.Struct, frozen=True):
     reference: str
     broker: str
     proxy: str
+    """The proxy's address for publishers."""
     peers: Mapping[str, str]
     """Addresses of the servers by name; if empty, the reference is asked for them."""
     proxy_sub: str = ""
@@ -70,7 +74,8 @@ class ServerAddresses(msgspec.Struct, frozen=True):
     stream: Sequence[str] = ()
     """The addresses of the NATS servers whose stream holds the log; empty if the servers keep the log themselves."""
     roles: dict[str, str] = {}
-    """The addresses of broker, proxy and so on that this server tells its clients, until a `Follow` replaces them."""
+    """The addresses of the broker, the proxy and the other shared roles, by name. The server passes them on to its
+    clients. In a lab, a `Follow` command replaces them."""
 
 
 class ServerSockets:
@@ -109,15 +114,16 @@ class ServerSockets:
         self.peers = Peers(worker, context, addresses.key, owner)
         self._external_peers = ExternalPeers(worker, context)
         self._members = ExternalPeers(worker, context, addresses.key)
-        """Sends requests to the cluster's servers before this server is a member."""
+        """Like `_external_peers`, but with the cluster's key: for the requests of a server that is about to join."""
         self.stall_guard = StallGuard(worker)
         """Enter this for each write to the disk. It keeps taking messages out of the sockets if the write hangs."""
 
     # Input.
 
     def has_rare_input(self, ready: set[Socket]) -> bool:
-        """Whether anything may have arrived on another socket than the ports and the broker's. After an injected fault
-        this is always true, because a delayed message may become due at any time."""
+        """Whether anything may have arrived on a socket other than the busy ones: the ports and the broker's. If not, a
+        turn skips those sockets. Once a fault has been injected this is always true, because a delayed message may
+        become due at any time."""
         for socket in ready:
             is_brokers = self._broker is not None and socket is self._broker.socket
             if not is_brokers and socket not in self.ports.sockets:
@@ -129,6 +135,7 @@ class ServerSockets:
             return
         for frames in self._broker.receive(DRAIN_MAX):
             body = frames[-1]
+            # With a probe the broker only tests the connection. It expects no reply.
             if body != PROBE and (message := read_backend(body)) is not None:
                 yield message
 
@@ -211,7 +218,8 @@ class ServerSockets:
 
     def reaches_broker(self) -> bool:
         """Whether a broker has accepted our connection over TCP, with our key if there is one."""
-        # Only a socket with the option `immediate` is not writable while it has no connection.
+        # A socket with the option `immediate` is writable only while it is connected. Any other one, such as that to a
+        # broker in this process, is writable anyway, so it shows nothing.
         if self._broker is None or not self._broker.socket.immediate:
             return False
         self._worker.mark_used(self._broker.socket)
@@ -233,7 +241,7 @@ class ServerSockets:
             self.address = with_host(self.address, new_host)
 
     def follow(self, host: str) -> None:
-        """Use the broker, the proxy and the reference of another computer."""
+        """Use the broker, the proxy and the reference of the computer `host`, at the same ports as before."""
         for link in (self._broker, self._reference, self._publisher, self._subscriber):
             if link is not None:
                 link.move(host)

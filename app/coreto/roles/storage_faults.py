@@ -1,8 +1,15 @@
 """Injects faults into a server's disk: slow writes, a full disk, or a crash around the next write to the log.
 
-`cut` chooses the moment of the crash:
+The command of a fault (see `faults.roles`) sets one of the attributes `slow_seconds`, `is_full` and `cut`. `Serving`
+calls the methods at the right moments, and they then sleep, raise an error, or end the server's thread.
 
-    "before-persist" | write and sync | "after-persist" | first message is sent | "mid-batch" | further messages
+`cut` is the moment of the crash, as in `/kill s3 --at after-persist`. In the order of time:
+
+| `cut` | the server dies |
+|---|---|
+| "before-persist" | before it writes the entries |
+| "after-persist" | when the entries are synced, but nobody has heard of that |
+| "mid-batch" | after that write, when it has sent one message to a peer or the broker, but no further one |
 """
 
 from __future__ import annotations
@@ -20,9 +27,10 @@ from coreto.store.database import NOTHING_AROUND_SYNC, AroundSync
 
 
 class StorageFaults:
-    """Applies injected faults before and after each write, and after each message that the server sends.
+    """The injected faults of one server's disk.
 
-    `killed` and `stopping` interrupt the delay of a slow write.
+    `killed` and `stopping` are set when the server is killed or stopped; that ends the delay of a slow write. `abort`
+    ends the server's thread like a crash. `around_sync` lets the other roles of the process run during the delay.
     """
 
     def __init__(
@@ -40,7 +48,7 @@ class StorageFaults:
         """The moment around the next write to the log at which the server is killed, if any."""
         self._aborts_after_next_send = False
         self.slow_seconds = 0.0
-        """Any thread may change this, also during a write."""
+        """The delay of each write. Any thread may change it, also during a write."""
         self.is_full = False
 
     def before_persist(self, persist: Persist) -> None:
@@ -55,6 +63,7 @@ class StorageFaults:
             raise error
 
     def _delay_write(self) -> None:
+        """Sleep in short steps, so that a change of `slow_seconds` also affects this write."""
         began_at = time.monotonic()
         while (seconds_left := began_at + self.slow_seconds - time.monotonic()) > 0:
             if self._stopping.wait(min(seconds_left, CHECK_SECONDS)):
@@ -70,6 +79,8 @@ class StorageFaults:
             self._abort()
 
     def _abort_if_due(self, cut: KillPoint, persist: Persist) -> None:
+        """Die if this is the chosen moment, or if the server has just been killed and must store and send nothing
+        more."""
         is_chosen_moment = self.cut == cut and bool(persist.log)
         if self._killed.is_set() or is_chosen_moment:
             self._abort()

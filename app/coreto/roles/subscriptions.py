@@ -1,7 +1,10 @@
-"""An XPUB socket that keeps track of the subscriptions of each connection.
+"""The XPUB socket at which a proxy or a view serves its subscribers, with a limit on their subscriptions.
 
-A plain XPUB reports only the first and the last subscriber of a topic. This one reports every subscription, so that a
-connection with too many can be closed. `changes` filters them again. A connection is known by its file descriptor.
+Publishers need to learn only when a topic gets its first subscriber or loses its last one, and a plain XPUB reports
+just that. But to close a connection that has too many subscriptions, we must count them all. So this XPUB reports every
+subscription, and `changes` picks out the first and the last ones itself.
+
+A connection is identified by its file descriptor, as in `net.connection_limiter`.
 """
 
 from __future__ import annotations
@@ -32,6 +35,7 @@ class Subscriptions:
         self.socket.xpub_verboser = True  # report every subscription and every cancellation
         self.socket.maxmsgsize = SUBSCRIPTION_BYTES
         self._limiter = worker.guard(self.socket, addresses)
+        """Limits the connections of the port; None if no address uses TCP."""
         self._limits = self._limiter.limits if self._limiter else ConnectionLimits()
         self._counter = SubscriptionCounter(self._limits)
         for address in addresses:
@@ -46,7 +50,8 @@ class Subscriptions:
             frame = self.socket.recv(zmq.DONTWAIT, copy=False)
             message = frame.bytes
             connection = connection_of(frame)
-            self._limits.suspects.discard(connection)  # it has completed a message, so it is not sending an endless one
+            # The limiter suspects a busy connection of sending a message that never ends. A whole message clears it.
+            self._limits.suspects.discard(connection)
             action, topic = message[:1], message[1:]
             is_first_or_last = self._update_subscribers(action, topic, connection if connection >= 0 else None)
             if is_first_or_last:
