@@ -40,7 +40,8 @@ class ApplicationClock:
         self._wall_offset = offset
         """Wall clock minus monotonic clock when `follow_wall_clock` last accepted a change."""
         self._uncorrected_skew = 0.0
-        """The injected error, until a correction removes most of it."""
+        """The error that `skew` has injected, in seconds. It returns to 0 when one correction removes more than half of
+        it. `follow_wall_clock` needs it, to tell an injected error from a change of the computer's time."""
         self._drift_rate = drift
         self._drift_since = 0.0
         self._slew = 0.0

@@ -1,9 +1,9 @@
 """Lets a server without data form a new cluster or join a running one (replication.md §9, M0 and M1).
 
-*Forming* (`ClusterBootstrap`): each server creates a replica id, stores it on disk, and sends it to the reference. Once
-the reference knows as many servers as the new cluster should have, it sends all of them the same set of servers, the
-*founders* ("genesis" on the wire). A server accepts only the first set that it receives. The cluster id is a hash of
-the set, so servers with different sets refuse each other's messages.
+*Forming* (`ClusterBootstrap`): each server creates a *replica id* (a random id of its data folder), stores it on disk,
+and sends it to the reference. Once the reference knows as many servers as the new cluster should have, it sends all of
+them the same set of servers, the *founders* ("genesis" on the wire). A server accepts only the first set that it
+receives. The cluster id is a hash of the set, so servers with different sets refuse each other's messages.
 
 An external reference sends no set, only ranks. Then the servers publish the servers that they know through the proxy,
 until all of them publish the same set.
@@ -32,7 +32,8 @@ ADDRESSES_MAX = 16
 BOOTSTRAP_TOPIC = b"coreto.genesis"
 """The topic on which servers announce themselves if the reference is external."""
 ANNOUNCEMENT_REPEATS = 4
-"""Number of times that a server publishes the complete set before it starts."""
+"""Number of times that a server publishes the complete set before it starts. A publication may be lost, and the others
+cannot start without this one."""
 KNOWN_SERVERS_MAX = 64
 """Maximum servers that are remembered until the set is complete."""
 JOIN_TIMEOUT = 12.0
@@ -65,6 +66,8 @@ class ClusterBootstrap:
         self._me = Member(replica, name, address)
         self._cluster_size = cluster_size
         self._request = RankRequest(name, address, replica, 0, cluster_size)
+        """Asks for a rank (we have none yet, hence the 0), and for a place in a new cluster of `cluster_size`
+        servers."""
         self._next_request_at = -inf
         self.config: Config | None = None
         """The voters of the new cluster, once the set is known."""
@@ -144,7 +147,8 @@ class ClusterBootstrap:
         self._form_if_agreed()
 
     def _choose_founders(self, servers: Iterable[Member]) -> list[str]:
-        """Return the replica ids of the servers that form the cluster. If there are too many, the first names win."""
+        """Return the replica ids of the servers that form the cluster. If there are too many, take those whose names
+        sort first, so that every server makes the same choice."""
         by_name = sorted(servers, key=lambda server: (server.name, server.replica))
         return [server.replica for server in by_name[: self._cluster_size]]
 
@@ -192,10 +196,10 @@ class ClusterDiscovery:
         return self.initial_config is None and now >= self._timeout_at
 
     def begin_round_if_due(self, now: float, *, reaches_broker: bool = False) -> bool:
-        """Return whether the caller must now ask the reference and the servers again.
+        """Return whether the caller must now ask the reference for its list, and the listed servers for their cluster.
 
-        If the broker accepts our connection, host and key are right. Then a reference that does not answer is down, and
-        that time does not count against `JOIN_TIMEOUT`.
+        `reaches_broker`: whether the broker has accepted our connection. Then the user gave the right host and key, and
+        a reference that does not answer is merely down. That time does not count against `JOIN_TIMEOUT`.
         """
         if now < self._next_round_at:
             return False
@@ -206,7 +210,8 @@ class ClusterDiscovery:
             self._round_interval = min(self._round_interval, JOIN_TIMEOUT / 4)  # several rounds before the timeout
         self._next_round_at = now + self._round_interval
         if self._addresses:
-            self._round_interval *= 2  # a slow server needs time, and a new request replaces an unanswered one
+            # A new request replaces an unanswered one. With a fixed pause, a slow server's reply would never count.
+            self._round_interval *= 2
         return True
 
     def server_requests(self) -> list[tuple[str, Request]]:

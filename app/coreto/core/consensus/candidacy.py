@@ -37,7 +37,9 @@ class Candidacy:
         """Whether a coordinator is handing over to us."""
         self._progress_timer = ProgressTimer(now)
         self._next_prepare_at = now
-        # After each FETCH a voter starts no election for `yield_time` seconds, so probes must come more often.
+        # A *probe* is a FETCH for no entries; its reply shows whether the entries before it were lost (see
+        # `retransmission`). Each FETCH also keeps the voter from starting an election for `yield_time` seconds. So
+        # probes are at most half that time apart.
         self._pending_entries = PendingReply(self._retry_interval, interval_max=context.settings.yield_time / 2)
         self.has_failed = False
         """Whether the best log turned out to differ from what its promise said."""
@@ -57,7 +59,7 @@ class Candidacy:
 
     @property
     def retry_at(self) -> float:
-        """When to follow up the requests that have no reply."""
+        """When `tick` must next repeat a request, or send a probe."""
         return self._next_prepare_at if self._fetching_from is None else self._pending_entries.due_at
 
     @property
@@ -77,7 +79,7 @@ class Candidacy:
         return [self._me, *self._promises]
 
     def tick(self, now: float) -> None:
-        """Follow up the requests that have no reply (P6)."""
+        """Repeat PREPARE to the voters that have not answered (P6), or continue to fetch the best log."""
         if self._fetching_from is not None:
             self._fetch_if_due(self._fetching_from, now)
         elif now >= self._next_prepare_at:
@@ -122,6 +124,7 @@ class Candidacy:
         return best
 
     def _own_promise(self) -> Promise:
+        """Describe our own log in the form of a promise, so that it can be compared with those of the voters."""
         config_index, config = self._log.config_after(self._commit_index)
         return Promise(
             sender=self._me,
@@ -133,7 +136,8 @@ class Candidacy:
         )
 
     def _config_of(self, promise: Promise) -> Config:
-        """Return the voters in the log of a promise. It names them only if they changed after our commit index."""
+        """Return the voters in the log that a promise describes. A promise lists them only if they changed after our
+        commit index. Otherwise they are the ones that our own log has at that index."""
         return promise.config or self._log.config_at(self._commit_index)
 
     def _has_log_of(self, promise: Promise) -> bool:
@@ -142,7 +146,9 @@ class Candidacy:
     # Step 2: adopt the best log.
 
     def _start_fetching(self, best: Promise, now: float) -> None:
-        if best.last.index < self._commit_index:  # only possible if a voter runs on an old copy of its disk (D6)
+        # The best log lacks entries that we know to be committed. That is only possible if a voter runs on an old copy
+        # of its disk (D6). The error halts this server.
+        if best.last.index < self._commit_index:
             raise TruncationError(best.last.index + 1, self._commit_index)
         self._fetching_from = best
         self._match_index = self._common_prefix_end(best.last)

@@ -20,9 +20,11 @@ class _PeerActivity:
     def __init__(self, now: float) -> None:
         self.last_reply_at = now
         self.active_at = now
-        """`last_reply_at`, plus the time for which our own process was suspended since (E6)."""
+        """`last_reply_at`, plus the time for which our own process has been suspended since. We could read no replies
+        then, so that time is not the peer's silence (E6)."""
         self.is_extended = False
-        """Whether `active_at` includes such a suspension. Only the first one counts."""
+        """Whether `active_at` includes such a suspension. Only the first one after a reply counts. Otherwise a
+        coordinator that is suspended often would never step down."""
 
 
 class CheckQuorum:
@@ -65,7 +67,8 @@ class CheckQuorum:
         return {peer for peer, activity in self._peers.items() if now - activity.active_at < seconds}
 
     def last_reply_at(self, peer: str) -> float:
-        """Return the time of a server's last reply, or infinity if the server is not our peer."""
+        """Return the time of a server's last reply. For a server that is not our peer, such as ourselves, return
+        infinity, so that it never looks silent."""
         activity = self._peers.get(peer)
         return activity.last_reply_at if activity else inf
 

@@ -1,4 +1,8 @@
-"""The objects and values that the components of one server share."""
+"""The objects and values that the components of one server share.
+
+The driver creates the `Environment`. From it and the stored state, `core.server.node.Node` builds one `Context`, and
+passes that to the constructors of its components.
+"""
 
 from __future__ import annotations
 
@@ -44,5 +48,6 @@ class Context(msgspec.Struct, frozen=True, eq=False):
     clock: ApplicationClock
     outbox: Outbox
     timeouts: TimeoutBackoff = msgspec.field(default_factory=TimeoutBackoff)
+    """The factor that lengthens our timeouts while other servers reply slowly."""
     is_local: bool = False
     """Whether only this computer can reach the server, so that no link to a peer is slow."""

@@ -53,7 +53,7 @@ class Election:
         self.ranks: dict[str, int] = {}
         """The latest known ranks of the other voters, by replica id."""
         self.max_epoch_counter = 0
-        """The greatest epoch counter in any message so far. A candidate takes the next one."""
+        """The greatest epoch number in any message so far. A candidate takes the next one."""
         self.wants_candidacy = False
         """Set when we have won a pre-vote. `Node` clears it, and starts the candidacy."""
         self.was_rejected = False
@@ -71,9 +71,11 @@ class Election:
     # Timers.
 
     def start(self, now: float, rank: int) -> None:
-        """Take part in elections, because a majority has accepted our HELLO. `rank` is 0 if we have none yet.
+        """Begin to take part in elections. `rank` is 0 if we have none yet.
 
-        The first pre-vote starts as soon as we have a rank, unless there is a coordinator already (E1).
+        A server that starts sends HELLO, so that the voters can check that its disk is not an old copy. `Node` calls
+        this method once a majority has accepted that (see `readiness`). The first pre-vote starts as soon as we have a
+        rank, unless there is a coordinator already (E1).
         """
         self.readiness.on_hello_accepted()
         if rank > 0 and not self._has_started:
@@ -104,6 +106,7 @@ class Election:
             silent_seconds = now - self.failure_detector.last_heartbeat_at
             self.failure_detector.suspect_coordinator()
             self._reports.suspected(coordinator, "silence", silent_seconds)
+            # The coordinator's reply to the pre-vote that follows may show that it was only slow (see `late_replies`).
             self._late_replies.suspicion = Suspicion(coordinator, round=self._round.number + 1, since=now)
         if self._may_pre_vote():
             self._start_round(now, "silence")
@@ -116,8 +119,9 @@ class Election:
             return
         if self.is_pre_voting or now < self._round.deadline:
             return  # the latest round is too recent
+        # The timer is stopped while we are a candidate or the coordinator.
         if self.failure_detector.is_timer_stopped:
-            return  # as it is on a candidate or the coordinator
+            return
         self._start_round(now, reason)
 
     def _start_round(self, now: float, reason: str) -> None:
@@ -237,7 +241,11 @@ class Election:
         return [reply.sender for reply in replies if reply.eligible and self._is_higher(reply.sender, reply.rank)]
 
     def _expects_reply_of_higher_rank(self, now: float) -> bool:
-        """Whether a server of higher rank is still starting, and may be among the voters of unknown rank (E8)."""
+        """Whether to keep the round open for a server of higher rank that was started together with us (E8).
+
+        Otherwise the server that starts fastest would win, and hand over soon after. The wait ends when a higher rank
+        has replied, when every voter has told its rank, or when `Readiness` gives up.
+        """
         if not self.readiness.expects_higher_rank(now) or self._higher_ranks_that_replied():
             return False
         voters_with_rank = {reply.sender for reply in self._round.replies.values() if reply.rank}

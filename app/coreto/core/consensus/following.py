@@ -1,8 +1,9 @@
 """The follower's half of replication: it stores what the coordinator sends (replication.md §6.3).
 
-An APPEND names the entry before its new ones. A follower accepts it only if its own log has that entry, with the same
-epoch; then the two logs are equal up to there. The acknowledgement waits for the disk, because the coordinator counts
-it as a copy. This is the receiver of AppendEntries in Raft's Figure 2, and `replication` is the other half.
+The coordinator's message APPEND carries new entries, and names the entry before them (`prev`). A follower accepts it
+only if its own log has that entry, with the same epoch; then the two logs are equal up to there. The acknowledgement
+waits for the disk, because the coordinator counts it as a copy. This is the receiver of AppendEntries in Raft's Figure
+2, and `replication` is the other half.
 
 For example, a follower has the entries 1 to 7. It rejects an APPEND that continues after entry 9, with the hint 7. The
 next APPEND continues after entry 7, and is accepted.
@@ -73,6 +74,8 @@ class Follower:
         self._election.on_heartbeat(append.sender, now)
 
     def _make_append_accepted(self, append: Append, match_index: int) -> AppendAccepted:
+        """Besides the acknowledgement, the reply carries our state hash, which the coordinator compares with those of
+        the others (`state_hashes`). `lacks_proxy` is for the coordinator's `status`, and is sent only if it is true."""
         return AppendAccepted(
             epoch=append.epoch,
             match=match_index,
@@ -83,7 +86,12 @@ class Follower:
         )
 
     def _reject_append(self, append: Append) -> None:
-        """Reply that our log lacks the entry before the new ones (A3). The logs may be equal up to `hint`."""
+        """Reply that our log lacks the entry before the new ones (A3).
+
+        `hint` is the last index at which the two logs may be equal, and the coordinator sends the entries after it. If
+        our entry at `prev` has another epoch, we skip its whole batch, to save a round trip for each entry. The hint is
+        then never below our commit index, because committed entries are equal in all logs.
+        """
         if append.prev.index > self._log.last.index:
             hint = self._log.last.index
         else:  # our entry there has another epoch, and so has its whole batch

@@ -2,9 +2,9 @@
 
 This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server of higher rank that
 returns starts as a follower. Once its log has kept up with the coordinator for the *handover delay*, it sends
-`HandoverRequest`. If the coordinator (the *source*) agrees, it accepts no new commands, waits until the target has its
-whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise its epoch although
-their coordinator is alive.
+`HandoverRequest`. If the coordinator (the *source*) agrees, it calls the target its `successor`. The coordinator then
+accepts no new commands, waits until the target has its whole log on disk, and sends `TimeoutNow`. The target becomes a
+candidate, and the voters promise its epoch although their coordinator is alive.
 
 A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
 coordinator, and each time it finds no majority after a handover.
@@ -65,7 +65,8 @@ class HandoverTarget:
             self._caught_up_since = now
 
     def take_wait_report(self) -> bool:
-        """Return whether to report that the delay is running; if so, note it. True once for each coordinator."""
+        """Return whether the journal should now get the event that our handover delay has begun. This returns True only
+        once for each coordinator."""
         if not self._is_enabled or self._has_begun_to_wait or self._caught_up_since == inf:
             return False
         self._has_begun_to_wait = True
@@ -85,7 +86,8 @@ class HandoverTarget:
         return True
 
     def on_elected(self, now: float) -> None:
-        """Double the delay already now, because a server that crashes has no chance to do it later."""
+        """Double the delay, in case we crash soon: a server that crashes cannot do it then. If we stay the coordinator
+        for a minute, `reset_delay_if_due` undoes it."""
         self._elected_at = now
         self._double_delay()
 
@@ -114,6 +116,7 @@ class HandoverSource:
         """Replica id of the server that is to take over, or an empty string if no handover is under way."""
         self._timeout_now_sent = False
         self._deadline = 0.0
+        """When to cancel the handover and accept commands again, if we are still the coordinator."""
         self._refused_until: dict[str, float] = {}
         """For each server that has failed to take over, the time until which we refuse its requests."""
 
@@ -214,4 +217,5 @@ class Handover:
             self._persist_delay()
 
     def _persist_delay(self) -> None:
+        # On disk the delay has the key `stable`, like the setting that gives its default.
         self._outbox.set_persistent("stable", (self.target.delay,))

@@ -1,7 +1,8 @@
 """Lets a server that is not a voter ask the coordinator for the log (replication.md §9, M1).
 
-A learner repeats JOIN for as long as it wants to receive entries. The coordinator's side is in
-`core.consensus.membership`.
+Such a *learner* copies the log, but does not count towards a majority. It repeats the message JOIN for as long as it
+wants to receive entries, because the coordinator forgets a silent learner, and a new coordinator knows none. The
+coordinator's side is in `core.consensus.membership`.
 
 A voter that cannot find its cluster sends JOIN too, because it may have been removed while it was down.
 """
@@ -65,7 +66,8 @@ class Joiner:
             return
         self._next_join_at = now + JOIN_RETRY_INTERVAL
         self._send_join(voters)
-        # All voters that we know may have been replaced.
+        # All voters in our log may have been replaced since we last ran. So also ask the servers that the reference
+        # lists.
         for server in self._listed_servers:
             if server.replica not in self._log.voters:
                 connect_peer(self._outbox, self._addresses, server.replica, server.name, server.address)
@@ -109,8 +111,9 @@ class Joiner:
     def _must_join(self) -> bool:
         """Whether we are not a voter, or may have been removed while we were down.
 
-        There are three signs of that: our log does not list the coordinator, a voter hears a coordinator that sends us
-        nothing (it rejected our pre-vote), or no majority replies to us.
+        A removed voter gets no more entries, so its own log may still list it. There are three signs of such a removal:
+        our log does not list the coordinator as a voter; another voter rejected our pre-vote, so it hears a coordinator
+        that sends us nothing; or no majority replies to us.
         """
         is_voter = self._me in self._log.voters
         return (
@@ -134,7 +137,8 @@ class Joiner:
 
 def connect_peer(outbox: Outbox, addresses: dict[str, str], replica: str, name: str, address: str) -> None:
     """Connect to a peer whose address arrived in a message, and update its entry in `addresses` if it has one."""
-    # If this address is old, `PeerAddresses` finds a different one in the reference's list.
+    # The message may carry an outdated address. Storing it lets `PeerAddresses` notice that the reference's list has a
+    # different one, and connect again.
     if address and replica in addresses:
         addresses[replica] = address
     outbox.emit(Connect(replica, name, address))

@@ -1,13 +1,15 @@
 """Finds out whether a pre-vote timed out only because its voters are slow (replication.md §6.1, E7).
 
-Each *round* of a pre-vote has a number and a deadline. Slow voters need longer timeouts, but dead ones do not. Two
+In a pre-vote, a server that suspects the coordinator asks all other voters whether they have lost it too (see
+`election`). Each such *round* has a number and a deadline. Slow voters need longer timeouts, but dead ones do not. Two
 kinds of reply show slowness, and make `TimeoutBackoff` lengthen the timeouts:
 
 - a reply to an earlier round, while we still try to reach a majority;
 - a reply from the coordinator that we suspected, to the round that this suspicion started.
 
-A new heartbeat from the suspected coordinator shows nothing, because the same happens when a partition heals. But a
-partition would have lost our pre-vote.
+A new heartbeat from the suspected coordinator does not show that it was slow, because heartbeats also return when a
+partition heals. Its reply to our pre-vote does: we sent that pre-vote during the silence, so a partition would have
+lost it.
 """
 
 from __future__ import annotations
@@ -47,6 +49,8 @@ class LateReplyDetector:
         self._round_deadlines.append(deadline)
 
     def on_heartbeat(self, coordinator: str, now: float, *, may_pre_vote: bool) -> None:
+        """Drop the suspicion if another server coordinates. `may_pre_vote`: whether this server sends pre-votes at
+        all."""
         if self.suspicion is None:
             return
         if coordinator != self.suspicion.coordinator:
@@ -59,6 +63,9 @@ class LateReplyDetector:
         suspicion = self.suspicion
         is_for_earlier_round = reply.round < current_round.number
         if suspicion is not None and reply.sender == suspicion.coordinator and reply.round == suspicion.round:
+            # The suspect has answered. It was only slow if it still knows a live coordinator (usually itself), or if
+            # its reply missed the round. A prompt reply without a coordinator means that it has really lost that role,
+            # for example by a restart.
             is_late = now > suspicion.since + self._round_duration
             if reply.coordinator_is_alive or is_late:
                 self._on_false_suspicion(suspicion, now)
@@ -67,6 +74,7 @@ class LateReplyDetector:
             self._backoff.on_late_reply(self._deadline_of(rounds_ago), now)
 
     def _on_false_suspicion(self, suspicion: Suspicion, now: float) -> None:
+        """Lengthen the timeouts, and the running election timeout too, because the coordinator was alive."""
         self.suspicion = None
         self._backoff.on_late_reply(suspicion.since, now)
         self._failure_detector.choose_new_timeout(now)

@@ -33,7 +33,7 @@ from coreto.wire.log import (
 )
 
 WINDOW_SLACK = 1.25
-"""The window is trimmed only when it is this many times as large as its limits, so that this is done rarely."""
+"""The window is trimmed only when it exceeds one of its limits by this factor, so that trimming is rare."""
 
 
 class TruncationError(RuntimeError):

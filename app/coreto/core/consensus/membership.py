@@ -1,18 +1,22 @@
 """The members of the cluster: voters and learners (replication.md §9).
 
-Only the coordinator knows the learners (see `joining`). The voters are in the log.
+A *learner* copies the log, but does not count towards a majority. It makes itself known by repeating the message JOIN
+(see `joining`), and only the coordinator keeps the list of learners. The voters are in the log.
 
 Voters change one at a time. Each membership change is a log entry with the whole new set of voters. Each server uses
 the new set as soon as the entry is in its log. Any majority of the old set shares a server with any majority of the new
 set, so they cannot decide differently. Before the next change, the previous one must be committed, and so must an entry
 of the coordinator's own epoch (Ongaro's thesis §4.1, with the correction of 2015).
 
-A server's name, such as "s2", outlasts its disk, but its replica id does not. So s2 with a blank disk is a new replica
-under the old name, and the two are *namesakes*. The coordinator first removes the old one, and then adds the new one.
-In the other order three voters would become four, of which one is gone for good; if the new disk were lost too, the two
-intact servers would not be a majority.
+A server's name, such as "s2", outlasts its disk. Its *replica id* does not, because that is created with the data
+folder. So s2 with a blank disk is a new replica under the old name, and the two are *namesakes*. The coordinator first
+removes the old one, and then adds the new one. In the other order three voters would become four, of which one is gone
+for good; if the new disk were lost too, the two intact servers would not be a majority.
 
     {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
+
+The coordinator also changes the voters by itself. It promotes learners while the cluster has fewer voters than it began
+with, and replaces a voter that has been silent for ten minutes. A person can do both with `promote` and `remove`.
 """
 
 from __future__ import annotations
@@ -86,7 +90,8 @@ class Membership:
         self._next_check_at = -inf
         self._reported_missing: set[str] = set()
         self._superseded_voters: set[str] = set()
-        """The voters under whose name another replica has sent JOIN since we last heard a coordinator."""
+        """The voters that have lost their disks, as far as we can tell without a coordinator: a new replica has sent us
+        JOIN under the name of each. This only serves `status`, and is cleared once there is a coordinator."""
         self._replacement: Replacement | None = None
         """The replacement that we have begun, until its second change is committed."""
 
@@ -99,7 +104,7 @@ class Membership:
 
     @property
     def is_committed_voter(self) -> bool:
-        """Whether we are a voter in the committed configuration, and no former replica of ours is."""
+        """Whether the committed configuration lists us as a voter, and lists no older replica under our name."""
         voters = self._log.config_at(self._replica.commit_index).voters
         namesakes = [voter.replica for voter in voters if voter.name == self._identity.name]
         return namesakes == [self._identity.replica]
@@ -117,12 +122,14 @@ class Membership:
 
     @property
     def has_lost_majority(self) -> bool:
-        """Whether the voters that still have their disks are too few. With an empty log we do not know the voters."""
+        """Whether the voters that still have their disks are too few for a majority. False while our own log is empty,
+        because we do not know the present voters then."""
         has_log = self._log.last.index > 0
         return has_log and 2 * len(self._lost_voters()) >= len(self._log.config.voters)
 
     def _lost_voters(self) -> list[Voter]:
-        """Return the voters whose name belongs to a newer replica."""
+        """Return the voters whose name belongs to a newer replica. A new voter is added at the end of a configuration,
+        so of two namesakes the later one is newer."""
         voters = self._log.config.voters
         newest_by_name = {voter.name: voter.replica for voter in voters}
         newest_by_name[self._identity.name] = self._identity.replica
@@ -224,9 +231,9 @@ class Membership:
     def promote(self, name: str, now: float) -> int:
         """Propose to make the learner `name` a voter, and return the log index of the change.
 
-        Return 0 if a live server with this name is a voter already. A dead voter's name proves nothing: the learner
-        may be its machine with a blank disk, and then replaces it (M5). Raise `RefusalError` if the change is
-        impossible now.
+        Return 0 if a live server with this name is a voter already. If the voter with this name is silent, the learner
+        is taken to be the same server with a blank disk, and replaces that voter (M5). If the same change is in the log
+        already, but not committed, return its index. Raise `RefusalError` if the change is impossible now.
         """
         namesakes = self._voters_named(name)
         if namesakes:
@@ -236,7 +243,8 @@ class Membership:
         if self._identity.replica in namesakes:
             return 0
         if active_namesakes := self._active_peers(now).intersection(namesakes):
-            # A new coordinator counts every peer as active at first, even one that is down.
+            # A new coordinator counts every peer as active at first, even one that is down. Until the voter has really
+            # replied, we cannot tell whether it is alive, so we refuse.
             if not any(map(self._has_replied, active_namesakes)):
                 raise RefusalError("learner_unknown", name=name)
             return 0
@@ -278,7 +286,8 @@ class Membership:
         return not uncommitted_index
 
     def _voters_named(self, name: str) -> list[str]:
-        """Return the replica id of the voter `name`, if there is one. Raise `RefusalError` while it is replaced."""
+        """Return a list with the replica id of the voter `name`, or an empty list if there is none. Raise
+        `RefusalError` while that voter is being replaced."""
         namesakes = [voter.replica for voter in self._log.config.voters if voter.name == name]
         is_being_replaced = self._replacement is not None and self._replacement.new_voter.name == name
         if is_being_replaced or len(namesakes) > 1:
@@ -318,10 +327,15 @@ class Membership:
         return ""
 
     def _can_do_without(self, voter: str, since: float) -> bool:
-        """Whether a majority of the other voters has replied since that time.
+        """Whether the cluster would work without `voter`: a majority of the other voters has replied since the time
+        `since`.
 
-        Of two voters that stop together, one still counts as active when the other times out. A removal in that moment
-        could not be committed, and the removed voter's disk would be of no use if it came back.
+        It is not enough that they count as active. Suppose that of s1, s2 and s3, the last two stop together, and s2
+        returns with a blank disk:
+
+        1. The old s2 times out a moment before s3, which still counts as active.
+        2. The coordinator s1 removes the old s2, and the voters are {s1, s3} at once.
+        3. That change cannot be committed without s3. Even if the old disk of s2 came back, it would no longer count.
         """
         coordinator_state = self._replica.coordinator_state
         assert coordinator_state is not None
@@ -340,8 +354,8 @@ class Membership:
     def _add_new_replica(self, replacement: Replacement, now: float) -> None:
         """Add the new replica, now that the removal of the old one is committed.
 
-        It is added even if it no longer answers. That costs no more than the old replica did, and the log then shows
-        every later coordinator that a server with this name should vote.
+        It is added even if it no longer answers. The cluster then has one silent voter, as it had with the old replica,
+        and the log shows every later coordinator that a server with this name should vote.
         """
         self._propose(Config((*self._log.config.voters, replacement.new_voter)), now)
 
@@ -385,7 +399,8 @@ class Membership:
         return min(len(self._log.initial_config.voters), AUTOMATIC_VOTERS_MAX)
 
     def _promotable_learners(self, now: float) -> Iterator[str]:
-        """Yield the learners that answer, have caught up, and never were voters."""
+        """Yield the learners that answer, have caught up, and never were voters. A voter that a person has removed
+        becomes a learner, and must not be promoted again automatically."""
         for replica, learner in self.learners.items():
             if not self._has_caught_up(replica) or self._log.was_voter(replica):
                 continue
@@ -398,7 +413,7 @@ class Membership:
             return True
         learner = self.learners[replica]
         for voter in self._log.config.voters:
-            # We know no address for servers that were started together with us.
+            # A voter without a known address was started together with us, and so runs on our own host.
             voter_address = self._addresses.get(voter.replica) or voter.address or self.own_address
             if voter.name == learner.name and _host_of(voter_address) == _host_of(learner.address):
                 return True
@@ -504,8 +519,9 @@ class Membership:
     def _answering_peers(self, now: float) -> set[str]:
         """Return the active peers that have really answered us.
 
-        A new coordinator counts every peer as active at first, but the coordinator before it is usually down. Until our
-        noop is committed, no answer is due, and no change is possible.
+        A new coordinator counts every peer as active at first, although the previous coordinator is usually down. So a
+        peer must also have replied. The exception is the time before the first entry of our epoch is committed: replies
+        may still be on their way then, and `_may_change` forbids every change anyway.
         """
         coordinator_state = self._replica.coordinator_state
         if coordinator_state is None:

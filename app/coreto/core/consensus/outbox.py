@@ -9,6 +9,9 @@ through three queues:
     `_awaiting_write`   `send_after_persist` puts it here; the disk write with its change has not begun
     `_held`             `end_iteration` moves it here while that write is under way
     `_ready`            `persisted` moves it here, and `take` returns it
+
+Replies to clients leave through here too. The *origin* of a request says which way its reply goes: to the broker, to
+the follower that forwarded it, or directly to the client.
 """
 
 from __future__ import annotations
@@ -50,7 +53,8 @@ from coreto.wire.services import Incoming, Request
 PEER_NAMES_MAX = 1024
 """Maximum names that are remembered; far more than any real cluster has."""
 _FOR_ANY_REPLICA = (Join, RepairRequest)
-"""Messages whose sender does not know which replica runs at the address."""
+"""Messages that name no receiver, because their sender knows only an address, and not the replica id of the server that
+runs there now."""
 
 
 class BrokerOrigin(msgspec.Struct, frozen=True):
@@ -95,7 +99,8 @@ class _HeldMessages(NamedTuple):
 
 
 class ServerIdentity(msgspec.Struct, frozen=True):
-    """The identity of a server. `incarnation` counts the starts of the server."""
+    """Who a server is. `name` is what people call it, such as "s2". `replica` is the random id of its data folder, so a
+    new disk gives a new one. `cluster` is the id of its cluster, and `incarnation` counts its starts."""
 
     name: str
     replica: str
@@ -119,6 +124,7 @@ class Outbox:
         self._broker_answers: dict[str, list[_BrokerAnswer]] = {}
         """The answers for each broker, which are sent together."""
         self._persistent_values: dict[str, Value] = {}
+        """Values for the next disk write, such as our promise, by their key on disk."""
         self._last_write_started = 0
         self._last_write_finished = 0
         self.peer_names: dict[str, str] = {}
@@ -126,7 +132,8 @@ class Outbox:
         self.cause: PeerMessage | None = None
         """The message that is being handled: the cause of all events reported meanwhile."""
         self.list_endpoints: Callable[[], dict[str, object]] = dict
-        """Returns what to add to a reply for a client that asks for the servers."""
+        """Returns the addresses of the servers, for a client that has asked for them. `Node` sets this function; the
+        default returns an empty dict."""
 
     # Effects that do not wait for the disk.
 
@@ -166,7 +173,8 @@ class Outbox:
         self._broker_answers = {}
 
     def publish(self, publication: Publication) -> None:
-        """Publish a message, with the Lamport value and time of its log entry."""
+        """Publish a chat message. It carries the Lamport value and the time of its log entry, so that it is the same
+        whichever coordinator publishes it. Our own Lamport clock still counts it as a send."""
         self._lamport.send()
         self._ready.append(lambda _now: Publish(*write_publication(publication)))
 
@@ -232,7 +240,8 @@ class Outbox:
     def end_iteration(self, *, has_unwritten_changes: bool) -> None:
         """End an iteration of the server's loop: decide for which disk write the waiting messages are held.
 
-        `has_unwritten_changes`: whether some changes are not part of a disk write yet. Then the messages wait on.
+        `has_unwritten_changes`: whether some changes are not part of a disk write yet. Then the messages stay in
+        `_awaiting_write`, because they may depend on those changes.
         """
         self.flush_answers()
         if not self._awaiting_write or has_unwritten_changes:

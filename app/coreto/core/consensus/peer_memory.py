@@ -1,12 +1,14 @@
 """Remembers what the other servers had on their disks, to detect a disk that was restored from an old copy.
 
-Theory of operation (replication.md §3, D6). If a user restores an old copy of a data folder, the server has lost its
-latest promises, and would break them. So every server stores, for each peer, the newest epoch that the peer has
-promised and the last index that the peer has acknowledged in that epoch. When the peer starts again, its HELLO must
-show at least that much (see `core.server.handshake`).
+If a user restores an old copy of a data folder, the server has forgotten its latest votes (*promises*) and the entries
+that it acknowledged. It could then vote twice, or help to lose a committed entry (replication.md §3, D6). So every
+server stores, for each peer, the newest epoch that the peer has promised and the last index that the peer has
+acknowledged in that epoch. When the peer starts again, it sends HELLO with the state of its disk, which must show at
+least that much (see `core.server.handshake`).
 
-Each time a server starts, it gets the next incarnation number and a random nonce. If a data folder was copied, two
-servers may have the same number. The nonce distinguishes them.
+Each time a server starts, it gets the next incarnation number and a random nonce. A HELLO with a number that we have
+seen is either repeated, or comes from a restored folder that counts the same number again. Only a repeated one has the
+same nonce.
 """
 
 from __future__ import annotations
@@ -85,6 +87,8 @@ class PeerMemory:
         return rows
 
     def _is_older(self, hello: Hello, remembered: PeerDiskState) -> bool:
+        """Whether the disk that a HELLO describes lacks a start, a promise or entries that we remember. Lengths are
+        compared only within one epoch, because a newer coordinator may have shortened the peer's log."""
         if hello.incarnation <= remembered.incarnation or hello.promised < remembered.promised:
             return True
         return hello.promised == remembered.promised and hello.last < remembered.acked_index

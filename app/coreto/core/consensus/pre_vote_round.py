@@ -1,4 +1,8 @@
-"""One round of a pre-vote, and the replies that it has collected (see `election`)."""
+"""One round of a pre-vote, and the replies that it has collected (see `election`).
+
+Before a server runs for coordinator, it asks all other voters whether they have lost the coordinator too. That question
+is the *pre-vote*.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,8 @@ class PreVoteRound:
         return [voter for voter, reply in self.replies.items() if reply.coordinator_is_alive]
 
     def count_as_granted(self, voter: str) -> None:
-        """If `voter` has already replied, treat its reply as a grant."""
+        """If `voter` has already replied, treat its reply as a grant. Call this when the voter sends a pre-vote of its
+        own, which shows that it has lost the coordinator since."""
         reply = self.replies.get(voter)
         if reply is not None:
             self.replies[voter] = msgspec.structs.replace(reply, coordinator_is_alive=False)

@@ -1,6 +1,7 @@
 """What the coordinator knows about the log of one follower (see `replication`).
 
-APPEND is Raft's AppendEntries. Each one has a rising sequence number, `seq`, which its reply repeats.
+The coordinator sends entries in the message APPEND, which is Raft's AppendEntries. Each one has a rising sequence
+number, `seq`, which its reply repeats.
 """
 
 from __future__ import annotations
@@ -12,7 +13,8 @@ from coreto.core.consensus.retransmission import LossDetector, MessageSize
 
 
 class Progress:
-    """The state of the replication to one peer; `nextIndex` and `matchIndex` are those of Raft's Figure 2."""
+    """The state of the replication to one peer. `next_index` and `match_index` are `nextIndex` and `matchIndex` in
+    Raft's Figure 2."""
 
     def __init__(self, next_index: int, message_size: MessageSize) -> None:
         self.next_index = next_index
@@ -34,4 +36,6 @@ class Progress:
         self.message_size = message_size
         """How many bytes of entries the next APPEND may carry."""
         self.loss_detector = LossDetector()
-        """Tells whether a rejected APPEND was sent after we last went back. Only then do we go back again."""
+        """Prevents sending the same entries several times. If an APPEND is lost, the peer rejects every later one that
+        is already on its way. The first rejection moves `next_index` back, and this recognises the others as
+        outdated."""

@@ -4,8 +4,8 @@ A server that has just started sends HELLO, to let the voters check that its dis
 election only after a majority has accepted that (replication.md D6). If it was started together with a server of higher
 rank, it also gives that server some time to come up, because the highest rank should win (E8).
 
-A server is *cut off* if its latest attempts to reach a majority have all failed. Then it refuses writes at once,
-instead of holding them.
+A server is *cut off* if its latest attempts to reach a majority have all failed. Then it refuses writes at once.
+Otherwise it would keep them for a few seconds, in the hope that an election ends.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Readiness:
         self.hello_accepted = False
         """Whether a majority has accepted our HELLO."""
         self.hello_deadline = inf
-        """When the current wait for that counts as a failed attempt to reach a majority."""
+        """If no majority has accepted our HELLO by this time, that counts as one failed attempt to reach a majority."""
         self._recent_attempts: deque[bool] = deque(maxlen=FAILURES_UNTIL_CUT_OFF)
         """For each of our latest HELLOs or pre-votes, whether a majority replied."""
         self._expects_higher_rank_until = -inf
@@ -71,7 +71,8 @@ class Readiness:
             self.start_hello_timer(now)
 
     def extend_timers(self, gap: float) -> None:
-        """Do not count the `gap` seconds for which this process was suspended; once between two heartbeats (E6)."""
+        """Move `hello_deadline` by the `gap` seconds for which this process was suspended, because it could read no
+        replies then (E6). This works only once between two heartbeats."""
         if not self._timers_extended:
             self._timers_extended = True
             self.hello_deadline += gap

@@ -1,11 +1,12 @@
 """Repairs a damaged log: fetches intact copies of the damaged entries from other servers.
 
-Theory of operation (replication.md §3, D5; Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage",
-FAST 2018, §3). The server may have acknowledged a damaged entry, and the majority that committed the entry may depend
-on this server. So a server with a damaged log neither votes nor truncates its log. It requests copies of the damaged
-entries from all peers, and accepts them in two cases:
+`Repair` runs in place of the normal server until the log is whole (replication.md §3, D5; Alagappan et al.,
+"Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018, §3). The server may have acknowledged a damaged entry,
+and the majority that committed the entry may depend on this server. So a server with a damaged log neither votes nor
+truncates its log. It requests copies of the damaged entries from all peers, and accepts them in two cases:
 
-- They have the expected chain hash. Then they are the original entries.
+- They end with the chain hash (the running CRC-32 of the log) that our disk has stored for the last damaged entry. Then
+  they are the original entries.
 - The sender has committed them. Then no other entries can be at these indexes.
 
 Otherwise the server waits until the entries are committed.
@@ -15,8 +16,9 @@ was never committed. So we go back, one batch at a time, to the last batch that 
 after it.
 
 The other servers remember how long our log was, and halt a server that returns with a shorter one, because its disk
-looks like an old copy (D6). But they compare lengths only within one epoch. So when we shorten our log, we also promise
-the smallest newer epoch.
+looks like an old copy (D6). But they compare lengths only within one epoch. So when we shorten our log, we also store a
+promise for a newer epoch. We choose the smallest possible one, so that it overtakes no real epoch but the one that we
+had promised.
 """
 
 from __future__ import annotations
@@ -71,12 +73,16 @@ class Repair:
         self._damaged_ranges = list(damages)
         self._outbox = Outbox(identity, environment.lamport, environment.clock)
         self._join = Join(name=identity.name, address=environment.address, is_streamed=environment.is_streamed)
+        """Sent with each round to give the peers our address, because they need a connection to us for their
+        replies."""
         self._next_round_at = -inf
         self._pending_replies = {
             voter.replica: PendingReply(RETRY_INTERVAL, PROBE_INTERVAL_MAX) for voter in self._peers
         }
+        """For each peer, whether to send a request next, or only a *probe*: a request for no entries, whose reply shows
+        whether the previous reply was lost (see `retransmission`)."""
         self._source = ""
-        """The peer that last sent entries that we could use."""
+        """The peer that last sent entries that we could use. While it makes progress, we ask no other."""
         self._progress_timer = ProgressTimer(-inf)
         self._awaited_write = 0
         """The number of the disk write that must end before the repair continues, or 0."""
@@ -219,7 +225,8 @@ class Repair:
         return True
 
     def _step_back(self) -> bool:
-        """Extend the damaged range by the batch before it, unless that is committed. Return whether it was extended."""
+        """Treat the batch before the damaged range as damaged too, because our log differs from the committed one there
+        or earlier. Return False, and change nothing, if there is no such batch or it is committed."""
         damage = self._damaged_ranges[0]
         batch = self._log.batch_at(damage.first - 1)
         if batch is None or batch.first <= self._commit_index:

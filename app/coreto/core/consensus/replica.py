@@ -1,8 +1,8 @@
 """One replica of the log: its role, its epochs, and the changes between roles.
 
-Theory of operation (replication.md §6; the sources are in its §12). Each epoch has at most one coordinator. A server
-*promises* an epoch to a candidate, which is its vote (`Promiser`), and from then on it rejects every message from
-a lower epoch. A server is in one of these roles:
+Each epoch has at most one coordinator (replication.md §6; its §12 lists the papers). A server *promises* an epoch to a
+candidate, which is its vote (`Promiser`), and from then on it rejects every message from a lower epoch. A server is in
+one of these roles:
 
     FOLLOWER      copies the log of the coordinator (`Follower`)
     CANDIDATE     collects promises for a new epoch, and adopts the most up-to-date log among them (`Candidacy`)
@@ -63,6 +63,7 @@ class Replica:
     is_streamed = False
     """Whether the log is kept in NATS JetStream (see `core.consensus.stream`)."""
     coordinator_state_type = CoordinatorState
+    """`StreamReplica` replaces this class with its own."""
 
     def __init__(
         self, context: Context, election: Election, promised: Epoch, commit_index: int, handover_delay: float
@@ -99,7 +100,8 @@ class Replica:
 
         # Other components of the server set these values.
         self.awaits_snapshot = False
-        """Set by `SnapshotReceiver`: our chat tables are far behind our log, so we do not ask to take over."""
+        """Set by `SnapshotReceiver`: our chat tables are far behind our log, and we wait for a copy of the
+        coordinator's. Meanwhile we do not ask to take over."""
         self.is_rebuilding = False
         """Set at the start, and cleared by `Applier`: our chat tables were discarded, and we fill them again by
         applying the log (D9). Meanwhile we vote, but leave coordinating to others."""
@@ -165,7 +167,7 @@ class Replica:
 
     @property
     def noop_position(self) -> Position:
-        """The first entry of this coordinator's epoch. It inherited all entries before this one."""
+        """The epoch and index of our noop. All entries before it come from earlier coordinators."""
         assert self.coordinator_state is not None
         return self.coordinator_state.noop_position
 
@@ -205,9 +207,11 @@ class Replica:
         self._update_commit_and_role(now)
 
     def _update_commit_and_role(self, now: float) -> None:
-        """Take the commit index from `coordinator_state`, and change our role if that commits one of two entries.
+        """Take the commit index from `coordinator_state`. Two entries change our role when they are committed:
 
-        Our own removal from the voters: we hand over and step down (C4). Our noop: we become COORDINATOR (P5).
+        - A configuration that removes us from the voters: we hand over to the most up-to-date voter, and step down
+          (C4).
+        - Our noop: we become COORDINATOR (P5).
         """
         state = self.coordinator_state
         assert state is not None
@@ -262,7 +266,8 @@ class Replica:
         self._outbox.send_after_persist(peer, StaleEpoch(promised=self.promised))
 
     def is_plausible_epoch(self, epoch: Epoch) -> bool:
-        """Whether an epoch is near those that we know. One forged message must not use up all counters."""
+        """Whether an epoch's counter is near those that we know. Counters only grow, so one forged message with a huge
+        one could otherwise use them all up."""
         highest_known_counter = max(self.promised.counter, self._election.max_epoch_counter)
         return epoch.counter <= highest_known_counter + COUNTER_AHEAD_MAX
 
@@ -375,6 +380,7 @@ class Replica:
         if self.coordinator_state is not None:
             self._tick_as_coordinator(self.coordinator_state, now)
             return
+        # If the failure detector suspects the coordinator, forget it, so that no more requests are forwarded there.
         if not self._failure_detector.coordinator:
             self.coordinator = ""
         if self.candidacy is not None:

@@ -1,8 +1,9 @@
 """The coordinator's side of log replication: sends entries, and commits them (replication.md §6.3, §6.4; Raft §5.3).
 
-The coordinator has adopted the most up-to-date log of a majority, and has appended a noop. It sends each peer `Append`
-(Raft's AppendEntries) with the entries from that peer's `next_index` on. If the peer accepts them, its `match_index`
-rises. If it rejects them, its log differs earlier, and `next_index` moves back.
+The coordinator has adopted the most up-to-date log of a majority, and has appended a *noop*: an empty entry, the first
+of its epoch. It sends each peer `Append` (Raft's AppendEntries) with the entries from that peer's `next_index` on. If
+the peer accepts them, its `match_index` rises. If it rejects them, its log differs earlier, and `next_index` moves
+back.
 
 An entry is committed when a majority of the voters has it on disk. Only entries of our own epoch are counted; older
 ones are committed together with the noop (Raft §5.4.2, Figure 8).
@@ -73,10 +74,10 @@ class CoordinatorState:
         self.agreed_state_hash = NO_STATE_HASH
         """The latest hash of the chat tables that a majority agrees on."""
         self.is_disputed = False
-        """Whether voters have different hashes at a later index."""
+        """Whether voters have different hashes at a later index than that, and no majority decides between them."""
 
         self._progress_timer = ProgressTimer(now)
-        """Runs since a voter last acknowledged more entries."""
+        """Measures the time since a voter last acknowledged new entries, for `is_stalled`."""
         self._next_send_at = now
         self._peers: dict[str, Progress] = {}
         self._peers_config: Config | None = None
@@ -169,7 +170,8 @@ class CoordinatorState:
         progress.next_index = max(retry_from, progress.match_index + 1)
 
     def _record_reply(self, reply: AppendAccepted | AppendRejected, progress: Progress, now: float) -> None:
-        """Either kind of reply shows that the peer still follows us, and settles the APPENDs up to its `seq`."""
+        """Record what both kinds of reply show: the peer still follows us, and the APPENDs up to the reply's `seq` are
+        no longer in flight."""
         self.check_quorum.on_reply(reply.sender, now)
         progress.acked_seq = max(progress.acked_seq, reply.seq)
         while progress.in_flight and progress.in_flight[0] <= reply.seq:

@@ -1,6 +1,7 @@
 """Creates the journal events about a server's elections and log entries.
 
-Nothing in the protocol depends on them.
+The prompt's `/why` and the web page explain an election from these events. Nothing in the protocol depends on them. The
+values of `reason`, `outcome` and `step` are codes; see the events in `journal.election_events`.
 """
 
 from __future__ import annotations
@@ -33,9 +34,10 @@ class Reports:
         self._log = context.log
         self._outbox = context.outbox
         self.is_detailed = False
-        """Whether to report every applied entry."""
+        """Whether to report every applied entry. The driver sets it."""
         self.is_watched = False
-        """Whether somebody may be watching. If so, a busy follower does not put off applying entries."""
+        """Whether somebody may be watching the events live; the driver sets it. A busy follower usually applies entries
+        a few milliseconds late, to save work. While it is watched, it applies them at once."""
         self._acknowledged_epoch = EPOCH_ZERO
         """The latest epoch for which `acknowledged` reported a write."""
         self._first_acknowledged: FirstAcknowledged | None = None

@@ -1,4 +1,4 @@
-"""The rules for messages that may be large: APPEND, ENTRIES, repaired entries, and snapshots (replication.md R1 to R3).
+"""Decides when to resend a large message of log entries or snapshot rows, and how large it may be (replication.md §10).
 
 On a slow link a large message takes seconds, and every later message waits behind it. A timer cannot tell such a
 message from a lost one, and each needless copy makes the link slower still. So no timer repeats it:
@@ -26,16 +26,22 @@ SHRINK_ABOVE = 0.5
 
 
 class LossDetector:
-    """Knows which probes were sent behind the latest copy of a large message (R1). Probes have rising numbers."""
+    """Tells whether the answer to a probe proves that a large message was lost (R1). Probes have rising numbers.
+
+    Only a probe that was sent after the latest copy of the message proves anything. For example, we send the message,
+    and the probes 1 and 2. The answer to 1 arrives without the message, so we send a copy. The answer to 2 then says
+    nothing about that copy, but the answer to a probe 3 would.
+    """
 
     def __init__(self) -> None:
         self._last_probe_before_copy = 0
 
     def on_copy_sent(self, last_probe: int) -> None:
+        """Note that the message was sent, or sent again. `last_probe`: the number of the latest probe before it."""
         self._last_probe_before_copy = last_probe
 
     def shows_loss(self, probe: int) -> bool:
-        """Whether the latest copy is lost, given that it had not arrived when this probe did."""
+        """Whether the latest copy is lost, given that this probe was answered and the copy has not arrived."""
         return probe > self._last_probe_before_copy
 
 
@@ -50,7 +56,8 @@ class PendingReply:
     """Decides when to ask one peer for a large reply, and when to send only a probe (R1)."""
 
     def __init__(self, interval_min: float, interval_max: float) -> None:
-        """Probes are as far apart as twice the time that the previous reply took, within these seconds."""
+        """The pause between two probes is twice the time that the previous reply took, but at least `interval_min` and
+        at most `interval_max` seconds."""
         self._interval_min = interval_min
         self._interval_max = interval_max
         self._probe_interval = interval_min
@@ -78,7 +85,8 @@ class PendingReply:
 
     def on_probe_answered(self, now: float) -> None:
         """Make the request due again if the reply should have arrived before this answer."""
-        # An answer does not name its probe, so it counts for the latest one. Longer pauses make that more likely true.
+        # An answer does not say to which probe it belongs, so we take it for the answer to the latest one. On a slow
+        # link that may be wrong, and cause a needless copy. So each loss doubles the pause between probes.
         if self._requested_at is not None and self._loss_detector.shows_loss(self.probe_count):
             self.losses += 1
             self._set_probe_interval(2 * self._probe_interval)
@@ -114,11 +122,13 @@ class ProgressTimer:
 class MessageSize:
     """Chooses how many bytes of entries one message to a peer may carry (R3).
 
-    One full message at a time is timed until the peer has its entries. The fastest such time stands for the distance to
-    the peer. Whatever a message takes beyond that is its *delay*, which comes from its size and from those before it.
+    A message is *full* if more entries were waiting than it could carry. We time one full message at a time, from its
+    sending until the peer reports that it has the entries. The fastest such time is our estimate of the plain round
+    trip. What a message takes beyond that is its *delay*, which comes from its own size and from the messages queued
+    before it.
 
-    If the fastest took 0.05 s, then a message that takes 0.10 s doubles `limit`, and one that takes 0.70 s halves it.
-    A message is *full* if more entries were waiting than it could carry.
+    For example, if the fastest took 0.05 s, then a message that takes 0.10 s doubles `limit`, and one that takes 0.70 s
+    halves it.
     """
 
     def __init__(self, bytes_max: int, *, is_local: bool) -> None:

@@ -1,8 +1,9 @@
 """Decides when the coordinator sends the next APPEND to each follower (replication.md A7, C2b).
 
-A commit needs only a majority. So just enough followers to form one with the coordinator are *eager*: they get new
-entries at once. The others are *lazy*: they get new entries at most once every `spare_delay` seconds, and so get many
-in one message ("thrifty" in EPaxos, SOSP 2013, §4.3). A follower that has all entries gets heartbeats.
+APPEND is the message that carries log entries; without entries it is a heartbeat. A commit needs only a majority. So
+just enough followers to form one with the coordinator are *eager*: they get new entries at once. The others are *lazy*:
+they get new entries at most once every `spare_delay` seconds, and so get many in one message ("thrifty" in EPaxos, SOSP
+2013, §4.3). A follower that has all entries gets heartbeats.
 
 With five voters, the coordinator has two eager and two lazy followers.
 """
@@ -36,6 +37,8 @@ class SendSchedule:
         """Return the time at which the next APPEND to a peer is due."""
         lacks_entries = progress.next_index <= self._log.last.index
         if lacks_entries and len(progress.in_flight) < IN_FLIGHT_MAX:
+            # A lazy follower that lacks more than one APPEND can carry is served at once too, or it would never catch
+            # up.
             if peer in self._eager_followers or progress.is_catching_up:
                 return progress.sent_at  # in the past, so at once
             return progress.sent_at + self._settings.spare_delay

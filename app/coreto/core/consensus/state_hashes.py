@@ -1,10 +1,12 @@
 """Finds the state hash that a majority of the servers agrees on (replication.md §10).
 
-After every `HASH_INTERVAL` entries each server records the index and the hash. Such a pair is *agreed* once a majority
-has it. `core.server.divergence_check` halts a server that has another hash at that index.
+The same log must give the same chat tables on every server, and the state hash checks that. After every `HASH_INTERVAL`
+entries each server records the index and the hash. Such a pair is *agreed* once a majority has it.
+`core.server.divergence_check` halts a server that has another hash at that index.
 
-A server that has installed a snapshot is *unverified*: it has inherited its hash, and repeats any mistake of its
-source. So it does not count towards that majority until one of its hashes has been agreed on (N6).
+A server that has installed a snapshot (a copy of another server's tables) is *unverified*: it has inherited its hash,
+and repeats any mistake of its source. So it does not count towards that majority until one of its hashes has been
+agreed on (N6).
 
 For example, of three voters s1 has (2000, x), and s2, which is unverified, has (2000, x) too. That is not agreed yet.
 It is agreed once s3 reports (2000, x). If s3 reports (2000, y), the hash is *disputed*.
@@ -43,7 +45,7 @@ class StateHashes:
         self.is_disputed = False
         """Whether two voters have different hashes at an index after `agreed`."""
         self._own_hashes: dict[int, int] = {}
-        """By log index."""
+        """Our latest hashes, by log index."""
         self._peer_reports: dict[str, _HashReport] = {}
         self._counted_config: Config | None = None
         """The configuration in the latest call of `update_agreed`, or None if a hash has changed since then."""

@@ -1,4 +1,4 @@
-"""Keeps the log in a stream of another system, instead of on the disks of the servers (docs/en/jetstream.md).
+"""An optional mode in which NATS JetStream replicates the log, in place of our own servers (docs/en/jetstream.md).
 
 A stream stores messages in a fixed order and numbers them. With each message, the sender gives the number of the last
 message that it knows. If the stream already has a newer message, it refuses the sender's message (compare and set).
@@ -8,14 +8,16 @@ Elections stay as they are, but replication changes:
   only after it has read its previous message from the stream.
 - Every server reads the stream in order. An entry that it has read is committed.
 - The most up-to-date log is the stream itself, so a candidate adopts no entries of other servers. It begins its epoch
-  with a noop. If the stream refuses that because of newer messages, it reads these and appends the noop again.
+  with a noop (an empty entry). If the stream refuses that because of newer messages, it reads these and appends the
+  noop again.
 
 A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
 refuses all messages of the old coordinator.
 
-The stream may lose messages: somebody restores an older copy, or NATS did not sync before a power cut. A server that
-was behind would find nothing wrong, and begin a second history. So each promise says how far its sender has read, and
-the new coordinator appends nothing until it has read as far. With an older stream it never does, and writes stop.
+The stream may lose messages: somebody restores an older copy, or NATS did not sync before a power cut. A new
+coordinator that had never read the lost messages would find nothing wrong, and append other entries at their indexes.
+So each vote (promise) says how far its sender has read, and the new coordinator appends nothing until it has read as
+far. If the stream has lost those messages, that never happens: writes stop, and the logs do not diverge.
 """
 
 from __future__ import annotations
@@ -135,8 +137,11 @@ class StreamCoordinatorState(CoordinatorState):
         return batches
 
     def _entries_to_send(self, progress: Progress) -> tuple[Batch, ...]:
-        """Return no entries, because the peer reads them from the stream. A heartbeat only checks how far the peer has
-        read."""
+        """Return no entries, because the peer reads them from the stream.
+
+        `next_index` still moves, to just after the commit index that the previous heartbeat carried. A heartbeat names
+        the entry before `next_index`, so the peer's reply tells us whether it has read that far.
+        """
         progress.next_index = max(progress.next_index, progress.sent_commit_index + 1)
         return ()
 
@@ -156,6 +161,8 @@ class StreamReplica(Replica):
         self._voters_commit_index = 0
         """The last entry that any voter had read when it promised our epoch."""
         self._is_unreadable = False
+        """Whether we cannot read the stream at present. We then do not run for coordinator."""
+        # Entries that we proposed before the restart, but never read from the stream, may not be in it.
         if context.log.last.index > commit_index:
             context.log.truncate(commit_index + 1, commit_index)
         super().__init__(context, election, promised, commit_index, handover_delay)

@@ -4,8 +4,9 @@ With fixed timeouts, servers on an overloaded computer would never elect a coord
 its replies arrive. So a late reply doubles the timeouts (Chandra and Toueg 1996, §9.1). A server that is down sends no
 late replies, so its failure is still noticed quickly.
 
-An outage that has ended says nothing about speed. A partition that loses messages causes no late replies. A pause, or a
-partition that TCP survives, causes many at once. None of them counts if the first is too late for any timeout.
+An outage must not be mistaken for slowness. When a paused server resumes, or TCP delivers the messages that a partition
+has held up, many late replies arrive at once. So a reply that is more than `OVERDUE_MAX` late marks the end of an
+outage. It does not count, and neither does any reply whose timeout expired before that moment.
 
 For example, two late replies raise the factor from 1 to 2 to 4. Without another one it is 2 after a minute, and 1 after
 two minutes.
