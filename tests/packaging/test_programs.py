@@ -27,6 +27,7 @@ from tests.support.own_network import machine_network
 from tests.support.ports import free_base_port
 from tests.support.program import environment
 from tests.support.puzzles import make_moves, open_puzzle
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 pytestmark = [
@@ -36,6 +37,7 @@ pytestmark = [
 
 KINDS = ("folder", "file")
 SECONDS = 60
+FURTHER_STOP = pytest.mark.nightly("CI stops the one file with SIGTERM")
 every_kind = pytest.mark.parametrize("kind", KINDS)
 
 
@@ -118,6 +120,7 @@ def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modu
     assert "it arrived before it was sent" in Path("failure.html").read_text("utf-8")
 
 
+@pytest.mark.nightly("CI runs one exercise in each packaged program")
 def test_packaged_program_judges_a_class_with_limits_and_repeatable_sets(programs, settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     try_exercises(lambda *words, **typed: call(programs["file"], settings, *words, **typed).stdout, tmp_path)
@@ -140,7 +143,7 @@ def test_packaged_program_contains_both_languages(programs, settings, kind):
         assert finished.stderr.count("\n") == 1
 
 
-@every_kind
+@pytest.mark.parametrize("kind", marked(KINDS, pytest.mark.nightly("CI tries the one file"), only=["folder"]))
 def test_packaged_simulator_uses_several_processes(programs, settings, kind, unpacked):
     finished = call(programs[kind], settings, "simulate", "--seeds", "0-1", "--servers", "3", "--jobs", "2")
     assert finished.returncode == 0, finished.stdout + finished.stderr
@@ -154,6 +157,7 @@ def test_packaged_program_serves_the_page(family, kind):
         assert answer.read().decode() == bundle("main.js")
 
 
+@pytest.mark.nightly("a stage with a browser would build the programs a second time")
 def test_puzzle_is_solved_in_the_packaged_program_and_shows_its_code(family, browser):
     with tab(browser, family("file").ready["page"]) as page:
         open_puzzle(page, "pizza-twice")
@@ -232,6 +236,7 @@ def test_moved_program_restarts_a_server_and_goes_on_chatting_and_quits(prompt, 
     assert process.returncode == needs_files, "a script fails if one of its commands did"
 
 
+@pytest.mark.nightly("CI moves both programs under a cluster of threads")
 @pytest.mark.parametrize(("kind", "mishap"), [("folder", move_away), ("file", replace_by_another)])
 def test_moved_program_says_why_it_cannot_start_a_process_and_goes_on_chatting(prompt, kind, mishap):
     program, process, ask = prompt(kind, "--processes")
@@ -330,7 +335,12 @@ def family(programs, settings, tmp_path):
 @pytest.mark.parametrize(
     ("kind", "number"),
     # The boot process of the one-file program must pass each signal on.
-    [("folder", signal.SIGTERM), ("file", signal.SIGTERM), ("file", signal.SIGINT), ("file", signal.SIGHUP)],
+    [
+        ("file", signal.SIGTERM),
+        pytest.param("file", signal.SIGINT, marks=FURTHER_STOP),
+        pytest.param("file", signal.SIGHUP, marks=FURTHER_STOP),
+        pytest.param("folder", signal.SIGTERM, marks=FURTHER_STOP),
+    ],
 )
 def test_packaged_program_stops_normally_and_leaves_no_files(family, tmp_path, kind, number):
     cluster = family(kind)
