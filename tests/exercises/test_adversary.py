@@ -248,6 +248,7 @@ def test_flood_blames_the_send_and_not_a_timer_that_each_message_sets_anew():
     assert (failure.rule, solution.lines[failure.line - 1].strip()) == ("flood", echo)
 
 
+@pytest.mark.nightly("needs a long run; CI has floods that grow quickly")
 def test_traffic_that_grows_slowly_without_end_is_a_flood_and_blames_its_send():
     echo = "self.send(sender, message)"
     edits = {"            self.follow(sender)": f"            self.follow(sender)\n        {echo}", "= 0.3": "= 0.05"}

@@ -106,6 +106,7 @@ def test_plan_of_a_lesson_begins_with_its_exercise():
     assert coreto("learn", "bully").stdout.splitlines()[0].endswith("coreto learn bully-election")
 
 
+@pytest.mark.nightly("waits for the real limit; test_limits.py has the same loop")
 def test_endless_loop_inside_a_builtin_is_answered_with_its_line():
     Path("mine.py").write_text("import itertools\nsum(itertools.count())\n")
     finished = coreto("simulate", "mine.py")

@@ -25,6 +25,7 @@ from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, edited, first_failure, solution_text
 from tests.support.lenses import tab
 from tests.support.repetitions import repetitions
+from tests.support.variants import marked, nightly_unless_repeated
 
 FORGOTTEN_PING = """
 from coreto import Node
@@ -113,6 +114,10 @@ CASES = {
 for number in range(repetitions(12)):
     drawn = Random(number).choice(MISTAKES)
     CASES[f"{number}, {drawn.name}"] = (solution_text(drawn.exercise, drawn.edits), drawn.level, 7 * number)
+FURTHER_CASES = ["endless mismatch", *list(CASES)[-repetitions(6) :]]
+FURTHER = nightly_unless_repeated("further failures; CI has nine written ones and six drawn ones")
+every_case = pytest.mark.parametrize("case", marked(CASES, FURTHER, only=FURTHER_CASES))
+SHORT_CASES = ["odd timers", "forgotten ping", "many timers", "late store", "duplicated correction"]
 FAULTS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
 DOT_RADIUS = 0.45
 
@@ -286,7 +291,7 @@ def is_left_without_timers(step, truth):
     return bool(had_timers) and all(later.state.is_up and not later.state.timers for later in later_steps)
 
 
-@pytest.mark.parametrize("case", CASES)
+@every_case
 def test_each_row_in_the_terminal_agrees_with_the_run(case):
     truth = truth_of(case)
     failure = truth.run.failure
@@ -324,7 +329,7 @@ def test_each_row_in_the_terminal_agrees_with_the_run(case):
             assert not is_marked or (failure.is_late and not failure.evidence and is_last)
 
 
-@pytest.mark.parametrize("case", CASES)
+@every_case
 def test_round_has_every_way_through_the_code_that_repeats_and_no_fault(case):
     truth = truth_of(case)
     loop_steps = truth.run.steps[truth.loop.start :] if truth.loop else []
@@ -334,7 +339,7 @@ def test_round_has_every_way_through_the_code_that_repeats_and_no_fault(case):
     assert truth.shown[len(truth.shown) - len(truth.round) :] == truth.round
 
 
-@pytest.mark.parametrize("case", CASES)
+@every_case
 def test_each_step_before_the_round_has_its_causes_shown_unless_the_notes_count_them(case):
     truth = copy(truth_of(case))
     whole = relevant_steps(truth.run, is_abridged=False)
@@ -357,7 +362,7 @@ def test_each_step_before_the_round_has_its_causes_shown_unless_the_notes_count_
                 assert visible_steps[position - 1].state.disk == earlier.state.disk
 
 
-@pytest.mark.parametrize("case", CASES)
+@every_case
 def test_notes_agree_with_the_run(case):
     truth = truth_of(case)
     steps = truth.run.steps
@@ -406,7 +411,7 @@ def check_duplications(steps):
             assert arrival_counts[id(send)] <= 1 or send.is_duplicated
 
 
-@pytest.mark.parametrize("case", CASES)
+@every_case
 def test_duplicated_messages_are_those_that_the_faults_announce(case):
     check_duplications(truth_of(case).run.steps)
 
@@ -501,10 +506,21 @@ def check_arrows(diagram, steps):
         assert all(math.dist(point, dot) > DOT_RADIUS for point in points for dot in others), "it looks like a relay"
 
 
-def test_each_step_on_the_page_agrees_with_the_run(browser, tmp_path):
+@pytest.mark.parametrize(
+    "cases",
+    [
+        pytest.param(SHORT_CASES, id="short"),
+        pytest.param(
+            [case for case in CASES if case not in SHORT_CASES],
+            id="others",
+            marks=nightly_unless_repeated("CI draws five short failures"),
+        ),
+    ],
+)
+def test_each_step_on_the_page_agrees_with_the_run(browser, tmp_path, cases):
     file = tmp_path / "failure.html"
     with tab(browser, "about:blank") as page:
-        for case in CASES:
+        for case in cases:
             truth = truth_of(case)
             texts = {"title": case, "sentence": truth.run.failure.sentence, "command": "", "source_location": []}
             file.write_text(counterexample_page(**texts, steps=truth.told, notes=notes(truth.run)), "utf-8")

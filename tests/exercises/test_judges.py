@@ -1,21 +1,32 @@
 """The judges accept every correct program, and catch the mistakes that students make."""
 
+from operator import attrgetter
+
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
-from tests.support.repetitions import repetitions
+from tests.support.variants import marked, split_seeds
 
 CORRECT_PROGRAMS = correct_programs()
+FOUND_LATE = (
+    "a follower acknowledges before it stores",
+    "a duplicated vote counts twice",
+    "a candidate with an older log gets votes",
+    "the coordinator confirms what only it has stored",
+)
+LONG_SEARCH = pytest.mark.nightly("a long search; CI has other mistakes in the same exercise")
+name_of = attrgetter("name")
 
 
+@pytest.mark.parametrize("seeds", split_seeds(4, 20))
 @pytest.mark.parametrize("name", CORRECT_PROGRAMS)
-def test_correct_program_passes_every_level(name):
-    assert first_failure(CORRECT_PROGRAMS[name], range(repetitions(20))) is None
+def test_correct_program_passes_every_level(name, seeds):
+    assert first_failure(CORRECT_PROGRAMS[name], seeds) is None
 
 
-@pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.name)
+@pytest.mark.parametrize("mistake", marked(MISTAKES, LONG_SEARCH, only=FOUND_LATE, name=name_of), ids=name_of)
 def test_mistake_is_caught_by_the_judge_with_the_default_seeds(mistake):
     _level, failed_run = first_failure(solution_text(mistake.exercise, mistake.edits), levels=[mistake.level])
     assert failed_run.failure.line is None, "the edit must not merely raise an exception"

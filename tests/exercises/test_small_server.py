@@ -168,7 +168,11 @@ def lost_and_repeated(servers):
     return lost, {text for history in histories for text in history if history.count(text) > 1}
 
 
-@pytest.mark.parametrize("file", [WORKED_SOLUTION, OTHER_DESIGNS / "replicated_chat.py"], ids=["raft", "paxos"])
+@pytest.mark.parametrize(
+    "file",
+    [WORKED_SOLUTION, pytest.param(OTHER_DESIGNS / "replicated_chat.py", marks=pytest.mark.nightly("a second design"))],
+    ids=["raft", "paxos"],
+)
 def test_killing_each_server_in_turn_loses_and_repeats_no_acknowledged_message(servers, file):
     servers.start_all(file)
     assert lost_and_repeated(servers) == (set(), set())
@@ -286,6 +290,7 @@ def test_prompt_creates_a_channel_writes_and_reads_the_history(servers, layout):
         assert sentence in refused.stderr
 
 
+@pytest.mark.nightly("a whole check of three servers; CI chats with them and kills each")
 @pytest.mark.namespaces
 @pytest.mark.timeout(600)
 def test_worked_solution_meets_every_rule_for_a_server(tmp_path):

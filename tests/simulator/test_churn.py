@@ -14,6 +14,7 @@ from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.log import Config, make_batch
 from tests.simulator.profiles import QUIET
 from tests.support.machines import config_of, entry, epoch, replica
+from tests.support.variants import marked
 
 SEEDS = (0, 2)
 """Seeds with changes of members: servers that are added, promoted and removed."""
@@ -22,7 +23,7 @@ SEEDS = (0, 2)
 # Runs.
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", marked(SEEDS, pytest.mark.nightly("a further seed"), only=["0"]))
 def test_members_can_be_changed_during_faults(seed):
     report = run(seed, 3)
     assert report.violation == ""
@@ -61,8 +62,20 @@ def stage():
     return Stage()
 
 
-@pytest.mark.parametrize("header", [True, False], ids=["h intact", "h damaged"])
-@pytest.mark.parametrize("place", [0, 3, -1], ids=["first", "middle", "last"])
+FURTHER_DAMAGE = pytest.mark.nightly("CI damages two places, one with its header and one without")
+
+
+@pytest.mark.parametrize(
+    ("place", "header"),
+    [
+        pytest.param(0, True, id="first-h intact"),
+        pytest.param(0, False, id="first-h damaged", marks=FURTHER_DAMAGE),
+        pytest.param(3, True, id="middle-h intact", marks=FURTHER_DAMAGE),
+        pytest.param(3, False, id="middle-h damaged", marks=FURTHER_DAMAGE),
+        pytest.param(-1, True, id="last-h intact", marks=FURTHER_DAMAGE),
+        pytest.param(-1, False, id="last-h damaged"),
+    ],
+)
 def test_server_with_a_damaged_disk_repairs_its_log_and_runs_again(stage, place, header):
     """Scenario S24: the log is repaired, not truncated."""
     victim = stage.follower()
@@ -94,7 +107,11 @@ def test_server_with_a_new_disk_replaces_its_old_replica(stage):
     assert len(stage.logs()) == 1
 
 
-@pytest.mark.parametrize("looks_up_peers", [False, True], ids=["one program", "machines of their own"])
+@pytest.mark.parametrize(
+    "looks_up_peers",
+    [pytest.param(False, marks=pytest.mark.nightly("CI replaces a disk in one program once")), True],
+    ids=["one program", "machines of their own"],
+)
 def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers):
     """Until no founder of the cluster is left; then one more server joins."""
     stage = Stage(looks_up_peers=looks_up_peers)

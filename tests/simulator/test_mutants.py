@@ -17,10 +17,13 @@ def violation(seed, servers, *, has_names):
 
 
 @pytest.mark.parametrize("rule", FOUND_BY)
-def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule):
+def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule, record_property):
     servers, seeds = FOUND_BY[rule]
     with without(rule):
-        assert any(violation(seed, servers, has_names=rule in OF_NAMES) for seed in seeds)
+        found = next((seed for seed in seeds if violation(seed, servers, has_names=rule in OF_NAMES)), None)
+    assert found is not None
+    if found > seeds.start + 1:  # each seed before it costs a second or two
+        record_property(rule, f"begin its seeds in FOUND_BY at {found}")
 
 
 def test_table_of_seeds_contains_only_existing_rules():

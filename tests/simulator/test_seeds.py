@@ -6,21 +6,30 @@ import pytest
 
 from coreto.simulator.run import run
 from tests.support.repetitions import repetitions
+from tests.support.variants import nightly_unless_repeated
 
 SEEDS = {3: range(repetitions(8)), 5: range(1000, 1000 + max(8, repetitions(2)))}
 """Seeds by number of servers. With fewer than eight, a kind of fault may be missing."""
 OPERATIONS_MIN = 200
 """The median run must have at least this many client operations."""
+DEAR_SEEDS = {3: (0, 2, 5, 6), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
+FURTHER = nightly_unless_repeated("a long run; CI has short ones with three and with five servers")
+RUNS = [
+    pytest.param(servers, seed, marks=FURTHER if seed in DEAR_SEEDS[servers] else ())
+    for servers in SEEDS
+    for seed in SEEDS[servers]
+]
 
 run_once = cache(run)
 
 
-@pytest.mark.parametrize(("servers", "seed"), [(servers, seed) for servers in SEEDS for seed in SEEDS[servers]])
+@pytest.mark.parametrize(("servers", "seed"), RUNS)
 def test_random_run_violates_no_invariant(servers, seed):
     """One test for each seed, so that the time limit holds for one run, however busy the machine is."""
     assert not run_once(seed, servers).violation
 
 
+@nightly_unless_repeated("needs the runs of all seeds")
 @pytest.mark.timeout(repetitions(300))
 @pytest.mark.parametrize("servers", SEEDS)
 def test_random_runs_have_enough_operations_and_every_kind_of_fault(servers):

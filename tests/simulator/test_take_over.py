@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core import take_over
 from coreto.simulator.take_over import Lab
-from tests.support.repetitions import repetitions
+from tests.support.variants import split_seeds
 
 
 def sealed_only(survey, key):
@@ -20,8 +20,9 @@ REMOVED = {
 }
 
 
-def test_every_lab_ends_with_one_first_machine_and_one_teacher():
-    assert {seed: broken for seed in range(repetitions(500)) if (broken := Lab(seed).run())} == {}
+@pytest.mark.parametrize("seeds", split_seeds(100, 500))
+def test_every_lab_ends_with_one_first_machine_and_one_teacher(seeds):
+    assert {seed: broken for seed in seeds if (broken := Lab(seed).run())} == {}
 
 
 @pytest.mark.parametrize("rule", REMOVED)

@@ -12,6 +12,7 @@ from coreto.core.chat.tables import CACHED, CACHED_ROWS_MAX, GROWING, RESIDENT, 
 from coreto.core.effects import Persist, TableWrite
 from coreto.simulator.disk import Disk
 from tests.support.machines import config_of
+from tests.support.variants import marked
 
 SETTINGS = settings(max_examples=150, stateful_step_count=40)
 rows = st.tuples(st.sampled_from(["x", "y"]), st.integers(1, 6))
@@ -131,7 +132,14 @@ def test_number_of_cached_rows_is_limited(disk):
     assert len(tables._cache[CACHED[0]]) == 1
 
 
-@pytest.mark.parametrize("table", ["messages", "topics", "channels", "outcomes"])
+@pytest.mark.parametrize(
+    "table",
+    marked(
+        ["messages", "topics", "channels", "outcomes"],
+        pytest.mark.nightly("the same model for a further table"),
+        only=["topics", "channels"],
+    ),
+)
 def test_tables_behave_like_dictionaries(table):
     """Some tables are read from disk, one has a cache, and some are kept completely in memory."""
     run_state_machine_as_test(type("Against", (TablesAgainstADict,), {"table": table}), settings=SETTINGS)

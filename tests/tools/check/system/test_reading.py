@@ -16,6 +16,7 @@ from coreto.tools.check.reports.gradebook import Gradebook, Outputs
 from coreto.tools.check.system.record import FILE, encode_record
 from coreto.tools.check.system.report import judge
 from tests.support.repetitions import repetitions
+from tests.support.variants import marked, nightly_unless_repeated
 from tests.tools.check.classes import HOSTILE
 from tests.tools.check.system.false_guesses import false_guesses
 from tests.tools.check.system.measure.seeds import planted, recording_of, report_of
@@ -26,7 +27,9 @@ def guesses(report):
     return [row for row in report.reading if row.basis == "guessed"]
 
 
-@pytest.mark.parametrize("seed", [35, 44, 138, *range(repetitions(1))])
+@pytest.mark.parametrize(
+    "seed", marked([35, 44, 138, *range(repetitions(1))], nightly_unless_repeated("a further seed"), only=["44", "0"])
+)
 def test_false_guess_decides_no_rule_and_its_correction_restores_the_verdicts(seed):
     trials = list(false_guesses(seed))
     assert trials
@@ -61,7 +64,7 @@ def test_student_corrects_a_row_with_the_offered_line_and_the_record_stays_as_it
         '[tap]\nkinds."peer/clock" = "tiem"',
         '[tap]\nkinds."peer/clokc" = "time"',
         '\nkinds."peer/clock" = "time"',
-        '[tap]\nlamport = "clcok"',
+        pytest.param('[tap]\nlamport = "clcok"', marks=pytest.mark.nightly("a second name that is not in the record")),
         '[Tap]\nkinds."peer/clock" = "time"',
         '[client]\nkinds."peer/clock" = "time"\nlamport = "9"',
     ],
@@ -103,6 +106,7 @@ def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decision
     assert "were not applied" in Gradebook(read_class(tmp_path), outputs).groups[0].notes[-1]
 
 
+@pytest.mark.nightly("judges the record several times; CI has a correction of the teacher that fits")
 @pytest.mark.parametrize(
     ("group", "row", "words"), [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no group")]
 )

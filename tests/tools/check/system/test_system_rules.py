@@ -14,23 +14,26 @@ from coreto.tools.check.system.step_actions import SECONDS_MAX
 from tests.tools.check.system.simulation import not_ok, recorded, small_edition
 
 OLD = {"edition": "2025", "servers": 3}
+further = pytest.mark.nightly(
+    "a further long simulation; CI has correct systems of each part, and a defect for each rule"
+)
 
 
 @pytest.mark.parametrize(
     ("habits", "how"),
     [
         ("", {}),
-        ("portuguese iso-times rank-0 lowest-wins gzip slow-start", {}),
+        pytest.param("portuguese iso-times rank-0 lowest-wins gzip slow-start", {}, marks=further),
         ("protobuf ticks-on-receipt base64", {}),
-        ("ids one-text one-volume", {}),
-        ("polls", {"servers": 3, "part": 4}),
+        pytest.param("ids one-text one-volume", {}, marks=further),
+        pytest.param("polls", {"servers": 3, "part": 4}, marks=further),
         ("envelope", OLD),
         ("envelope json no-clock no-reference", OLD | {"part": 2}),
         ("no-proxy no-reference no-clock", {"part": 1}),
         ("first-login-lost", {"part": 1}),
         ("no-reference no-clock no-replication", {"part": 2}),
         ("no-sync no-replication", {"part": 3}),
-        ("copies-last whole-times offsets", {"part": 4}),
+        pytest.param("copies-last whole-times offsets", {"part": 4}, marks=further),
     ],
 )
 def test_correct_system_follows_every_rule(habits, how):
@@ -61,7 +64,7 @@ def test_correct_system_follows_every_rule(habits, how):
         ("prints-nothing", {"part": 2}, "P17"),
         ("creates-nothing", {"part": 2}, "P18"),
         ("hops", {"part": 2}, "P19"),
-        ("hurries", {"part": 2}, "P19"),
+        pytest.param("hurries", {"part": 2}, "P19", marks=further),
         ("ends", {"part": 2}, "P19"),
         ("keeps-no-publish", {"part": 2}, "P20"),
         ("bot-no-clock", {"part": 3}, "P21"),
@@ -78,7 +81,7 @@ def test_correct_system_follows_every_rule(habits, how):
         ("late-heartbeat", {"part": 3}, "P26"),
         ("rare-sync", {"part": 4}, "P27"),
         ("announces-once", {"part": 4, "servers": 3}, "P29"),
-        ("announces-once", {"part": 4}, "P29"),
+        pytest.param("announces-once", {"part": 4}, "P29", marks=further),
         ("no-election", {"part": 4, "servers": 3}, "P28"),
         ("no-replication", {}, "P31"),
         ("gives-up broker-keeps-the-dead", {}, "P33"),
@@ -91,6 +94,7 @@ def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule)
     assert [number for number, result in results.items() if result == "wrong"] == [rule]
 
 
+@further
 def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_nor_announce():
     results = not_ok(recorded("reference-elects", part=4, servers=3))
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
@@ -100,7 +104,7 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
     ("habits", "how", "expected"),
     [
         ("no-catch-up", {}, {"P32": "fragile"}),
-        ("no-catch-up one-volume", {}, {"P32": "fragile"}),
+        pytest.param("no-catch-up one-volume", {}, {"P32": "fragile"}, marks=further),
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
         ("prints-no-mark", {"part": 2}, {"P17": "no verdict", "P19": "differs"}),  # its bots keep one channel
@@ -110,6 +114,7 @@ def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, 
     assert not_ok(recorded(habits, **how)) == expected
 
 
+@further
 def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
     record = recorded("late-sync", part=4)
     assert judge(record).results()["P27"] == "ok"
@@ -118,17 +123,19 @@ def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from
     assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
 
 
+@further
 def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maximum():
     assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
 
 
-@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
+@pytest.mark.parametrize("habits", ["split-start", pytest.param("split-start unheard", marks=further)])
 def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
     assert "No coordinator was at work after the start" in " ".join(judge(record).remarks)
 
 
+@further
 def test_return_that_goes_unheard_counts_although_a_later_one_is_lucky():
     assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
 
@@ -142,6 +149,7 @@ def test_election_is_withheld_if_no_server_can_announce_its_result():
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
 
 
+@further
 def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
     record = recorded("usurps no-catch-up", part=4)
     assert sum(act.kind == "kill" for act in record.actions) == 2
@@ -149,6 +157,7 @@ def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_rest
     assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
 
 
+@further
 def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
     record = recorded("usurps no-catch-up", part=4, servers=3)
     verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
@@ -156,6 +165,7 @@ def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
     assert "announced itself as the coordinator: s2, s3" in verdict.cause
 
 
+@further
 def test_slow_engine_changes_no_verdict():
     record = recorded("no-catch-up busy-engine")
     assert record.disk_scans[-1].time - record.actions[0].time > SECONDS_MAX
