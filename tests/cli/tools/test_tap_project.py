@@ -45,6 +45,7 @@ def column(rows, key):
     return [row[key] for row in rows]
 
 
+@pytest.mark.nightly("builds Coreto's image; CI kills and cuts a small project")
 def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
     """This builds and starts `build/compose.yaml`."""
     folder = tmp_path / "coreto"
@@ -137,7 +138,7 @@ def other_thread(pid):
     return min({int(path.name) for path in Path(f"/proc/{pid}/task").glob("*")} - {pid}, default=pid)
 
 
-@pytest.mark.parametrize("name", ["SIGINT", "SIGHUP"])
+@pytest.mark.parametrize("name", ["SIGINT", pytest.param("SIGHUP", marks=pytest.mark.nightly("a second signal"))])
 def test_ctrl_c_and_a_closed_terminal_leave_nothing(engine, tmp_path, name):
     with Tapping(project(tmp_path), tmp_path) as tap:
         tap.ask("/pause idle")
@@ -148,6 +149,7 @@ def test_ctrl_c_and_a_closed_terminal_leave_nothing(engine, tmp_path, name):
     assert (left_behind(engine, started), tap.runs()) == ([], [])
 
 
+@pytest.mark.nightly("starts three taps; CI sees that a stopped one leaves nothing")
 def test_next_start_removes_what_a_killed_tap_left_but_not_a_living_one(engine, tmp_path):
     folder = project(tmp_path)
     with Tapping(folder, tmp_path, "--no-page") as living:
@@ -165,6 +167,7 @@ def test_next_start_removes_what_a_killed_tap_left_but_not_a_living_one(engine, 
     assert left_behind(engine, alive) == []
 
 
+@pytest.mark.nightly("CI has the refusals and a failing build without the command, in tests/tools/compose")
 def test_refused_project_and_failed_build_say_why(engine, tmp_path):
     folder = project(tmp_path, "services: {web: {build: ., privileged: true, pid: host}}")
     done = run("tap", folder, "--lang", "en")

@@ -20,6 +20,7 @@ from tests.tools.check.specimens import AT_ONCE, PATIENCE
 PROGRAMS = Path(__file__).parent / "programs"
 SLOW = [pytest.mark.namespaces, pytest.mark.timeout(1200)]
 """Marks for a file whose first test may wait for all checks of that file."""
+FURTHER = pytest.mark.nightly("a further real program; CI checks some of each kind, and every rule on recordings")
 CLIENT = "C1 C2 C3 C4 C5 C6 C7 C8 C9 C10 C12 C17"
 BOT = "C1 C2 C3 C4 C5 C6 C7 C8 C16 C17"
 

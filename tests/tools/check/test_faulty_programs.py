@@ -5,7 +5,8 @@ import tomllib
 import pytest
 
 from coreto.tools.check.editions import read_edition
-from tests.tools.check.students import BOT, CLIENT, SLOW, Student, checks_of, require_enclosure, story
+from tests.support.variants import marked
+from tests.tools.check.students import BOT, CLIENT, FURTHER, SLOW, Student, checks_of, require_enclosure, story
 
 pytestmark = SLOW
 
@@ -44,6 +45,12 @@ PROPOSALS = {
     "wants-sucesso": ("replies", "status", {"OK": "sucesso"}),
     "reads-json": ("publications", "format", "json"),
 }
+IN_CI = (
+    "server-wants-name-2025-None",
+    "client-wants-sucesso-2025-None",
+    "client-json-2025-None",
+    "reference-lists-twice-2025-None",
+)
 
 
 @pytest.fixture(scope="module")
@@ -52,7 +59,7 @@ def checks(request):
     yield from checks_of(request, Student.check)
 
 
-@pytest.mark.parametrize("case", FAULTY, ids=str)
+@pytest.mark.parametrize("case", marked(FAULTY, FURTHER, but=IN_CI), ids=str)
 def test_program_with_one_defect_is_told_the_one_demand_that_it_breaks(checks, case):
     report, edition = checks[str(case)].result(), read_edition(case.edition)
     wrong = {verdict.rule: verdict.demand for verdict in report.verdicts if verdict.result == "wrong"}

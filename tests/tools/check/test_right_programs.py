@@ -2,8 +2,9 @@
 
 import pytest
 
+from tests.support.variants import marked
 from tests.tools.check.specimens import failures
-from tests.tools.check.students import BOT, CLIENT, SLOW, Student, checks_of, require_enclosure, story
+from tests.tools.check.students import BOT, CLIENT, FURTHER, SLOW, Student, checks_of, require_enclosure, story
 
 pytestmark = SLOW
 
@@ -29,6 +30,7 @@ RIGHT = (
     Student("client", "bot long-pause", {}, BOT),
     Student("reference", "pairs wants-text-time", {"R2": "differs", "R3": "fragile"}),
 )
+IN_CI = ("server-refuses-with-error-2026-None", "client-own-keys-2025-None", "client-json+no-clock-2025-1")
 
 
 @pytest.fixture(scope="module")
@@ -37,7 +39,7 @@ def checks(request):
     yield from checks_of(request, Student.check)
 
 
-@pytest.mark.parametrize("case", RIGHT, ids=str)
+@pytest.mark.parametrize("case", marked(RIGHT, FURTHER, but=IN_CI), ids=str)
 def test_program_that_follows_the_assignment_in_its_own_way_is_never_wrong(checks, case):
     report = checks[str(case)].result()
     assert failures(report) == case.expected, story(report)

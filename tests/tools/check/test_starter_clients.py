@@ -2,10 +2,13 @@
 
 import pytest
 
+from tests.support.variants import marked
 from tests.tools.check.specimens import Case, cases_of, expected, failures
-from tests.tools.check.students import SLOW, checks_of, story
+from tests.tools.check.students import FURTHER, SLOW, checks_of, story
 
 pytestmark = SLOW
+
+IN_CI = ("client-Good", "client-Menu", "client-Bot", "client-C7-alone", "reference-Good", "reference-R2-alone")
 
 
 @pytest.fixture(scope="module")
@@ -13,7 +16,7 @@ def checks(request):
     yield from checks_of(request, Case.check)
 
 
-@pytest.mark.parametrize("case", cases_of("client", "reference"), ids=str)
+@pytest.mark.parametrize("case", marked(cases_of("client", "reference"), FURTHER, but=IN_CI), ids=str)
 def test_program_with_one_error_breaks_only_one_rule(checks, case):
     report = checks[str(case)].result()
     assert failures(report) == expected(case.name), story(report)

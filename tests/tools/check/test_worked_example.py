@@ -18,6 +18,7 @@ def test_line_that_the_chapter_changes_is_in_the_server(language):
     assert line in (DOCS / "example/server.py").read_text("utf-8").splitlines()
 
 
+@pytest.mark.nightly("a second check in containers; CI runs that of test_real_engine.py")
 @pytest.mark.timeout(900)
 def test_check_names_the_rule_and_the_finding_of_the_chapter(engine, tmp_path):
     words = ["check", "system", str(DOCS / "example"), "--part", "2", "--json", "--lang", "en"]

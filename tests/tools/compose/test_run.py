@@ -232,6 +232,7 @@ def test_container_that_is_created_during_the_removal_is_removed_too(engine, tmp
     assert (late, left_behind(engine, space.name)) == ([], [])
 
 
+@pytest.mark.nightly("a further project in containers; CI has one that runs and one that fails to build")
 def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_path):
     services = """
     good: {image: "python:3.11-slim", command: sleep 600}
@@ -268,6 +269,7 @@ time.sleep(600)
 """
 
 
+@pytest.mark.nightly("a further project in containers; CI injects faults into one")
 def test_loss_has_its_share_times_are_the_engines_and_a_filling_disk_stops_all(engine, tmp_path, monkeypatch):
     true_time, seen, events = time.time, Seen(), []
     monkeypatch.setattr(time, "time", lambda: true_time() + 86_400)
