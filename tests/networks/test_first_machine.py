@@ -8,6 +8,8 @@ from coreto.net.security import make_key
 from tests.networks.room import NAME_QUESTION, SECONDS
 from tests.support.waiting import wait_until
 
+further_take_over = pytest.mark.nightly("a further take-over; CI has that of test_lab_manual.py")
+
 pytestmark = pytest.mark.timeout(900)
 
 
@@ -19,6 +21,7 @@ def lab(room):
     return room
 
 
+@further_take_over
 def test_replaced_first_machine_returns_without_harm(lab):
     codes = lab.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
     chat = lab.chat(lab.first)
@@ -63,6 +66,7 @@ def test_replaced_first_machine_returns_without_harm(lab):
     assert [folder.name for folder in (lab.second.home / "coreto/servers").iterdir()] == ["s4"]
 
 
+@further_take_over
 def test_names_and_the_teachers_rights_move_to_the_new_first_machine(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.teacher.type("/invite terminal", NAME_QUESTION)
@@ -88,6 +92,7 @@ def test_names_and_the_teachers_rights_move_to_the_new_first_machine(room):
     room.third.open("chat", "--plain", "--host", room.second.address, "--user", "ana").shows("You are in geral")
 
 
+@pytest.mark.nightly("a further second day; CI has that of test_lab_manual.py")
 def test_teacher_who_starts_first_is_told_whom_to_wait_for(lab):
     lab.write(lab.teacher)
     for machine in (lab.third, lab.second, lab.first):
@@ -114,6 +119,7 @@ def test_teacher_who_starts_first_is_told_whom_to_wait_for(lab):
     )
 
 
+@pytest.mark.nightly("waits until a server gives the first machine up")
 def test_advice_to_take_over_names_the_servers_own_address_and_is_withdrawn(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.add_servers()
@@ -125,6 +131,7 @@ def test_advice_to_take_over_names_the_servers_own_address_and_is_withdrawn(room
     window.shows(r"(?s)--take-over.*answers again: do not replace it")
 
 
+@further_take_over
 def test_join_code_alone_moves_no_server_and_gives_no_right(lab):
     student = lab.student.open("up", "--plain", "--take-over", lab.second.address, *lab.joining[2:])
     student.shows("no server follows by itself")
@@ -136,6 +143,7 @@ def test_join_code_alone_moves_no_server_and_gives_no_right(lab):
     assert not any("follows it" in machine.running[0].text for machine in lab.servers.values())
 
 
+@further_take_over
 def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_lab_back(lab):
     def move_servers(first):
         for name, machine in lab.servers.items():
@@ -167,7 +175,11 @@ def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_
     lab.check_history(lab.third, lab.first.address)
 
 
-@pytest.mark.parametrize("flags", [(), ("--listen", "10.77.0.1", "--processes")], ids=["double click", "one address"])
+@pytest.mark.parametrize(
+    "flags",
+    [(), pytest.param(("--listen", "10.77.0.1", "--processes"), marks=pytest.mark.nightly("a second way to start"))],
+    ids=["double click", "one address"],
+)
 def test_invitation_follows_the_address_and_offers_the_others(room, flags):
     room.first.add_vpn()
     teacher = room.start_teacher("--servers", "1", *flags)

@@ -12,9 +12,13 @@ import pytest
 
 from tests.networks.room import SECONDS
 from tests.support.repetitions import repetitions
+from tests.support.variants import nightly_unless_repeated
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [
+    pytest.mark.timeout(900),
+    nightly_unless_repeated("further journeys; CI follows the manual in test_lab_manual.py"),
+]
 
 ARRANGEMENTS = ("voters", "learners", "roles", "laptop")
 MISHAPS = ("new_address", "machine_lost", "role_lost", "sleep")
@@ -186,8 +190,11 @@ def pair_of(seed):
     return ARRANGEMENTS[seed % 4], MISHAPS[(seed + seed // 4) % 4]
 
 
-SEEDS = sorted({*range(max(4, repetitions(1))), 13})
-"""In seed 13, only the first machine's own memory still names the learners that it must call."""
+SEEDS = sorted({*range(min(repetitions(4), len(ARRANGEMENTS) * len(MISHAPS))), 13})
+"""Repetitions end when every pair has had its turn, since a journey takes up to a minute.
+
+In seed 13, only the first machine's own memory still names the learners that it must call.
+"""
 
 
 @pytest.mark.parametrize("seed", SEEDS, ids=lambda seed: "-".join([str(seed), *pair_of(seed)]))

@@ -45,6 +45,7 @@ def give(*names):
     return lessons
 
 
+@pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
 def test_partition_lesson_announces_true_answers_with_two_learners(tmp_path):
     teach("two-learners", tmp_path, give("partition"))
 
@@ -65,12 +66,13 @@ def test_learner_whose_window_was_closed_gets_no_role(tmp_path):
     [("first-chat", "failover"), ("clocks", "partition"), ("two-coordinators", "vector-clocks", "own-client", "bully")],
     ids=lambda names: names[-1],
 )
-@pytest.mark.release("30 lessons on up to five machines; CI runs two")
+@pytest.mark.release("30 lessons on up to five machines; the nightly run has two")
 def test_every_lesson_agrees_with_the_journal_in_every_room(kind, names, tmp_path):
     """Each group ends with a lesson that removes the coordinator, which then waits long before it takes over again."""
     teach(kind, tmp_path, give(*names))
 
 
+@pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
 def test_student_can_pull_the_cable_of_the_coordinator_that_a_card_would_kill(tmp_path):
     def lesson(hosts, room, prof, _students):
         page = prof.page

@@ -53,6 +53,7 @@ def wait_back(lab: Lab, name: str, what: str) -> None:
     wait_until(lambda: lab.coordinator() and lab.status(name), f"{what}: it is over", SETTLED_SECONDS)
 
 
+@pytest.mark.nightly("lets six faults of a real network last for seconds each; CI injects them")
 def test_cluster_recovers_from_every_network_fault_without_losing_messages(lab):
     writer = Writer(lab)
     writer.start()

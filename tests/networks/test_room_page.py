@@ -16,6 +16,7 @@ WAIT = {"timeout": SECONDS * 1000}
 ADDRESS = r"http://127\S+#k=(\S+)\s"
 
 
+@pytest.mark.nightly("a further lab with a browser, which waits for a minute")
 @needs("chromium")
 def test_page_opens_the_cluster_follows_its_address_and_names_awaited_voters(room, tmp_path):
     def teach():

@@ -35,13 +35,14 @@ def chat_by_library(room):
         return look
 
 
-RELEASE_MARKS = {
+MARKS = {
     "15 % lost": pytest.mark.release("the kernel's retransmissions make its waits a matter of chance"),
+    "1.5 s": pytest.mark.nightly("waits for half a minute; CI has a shorter round trip"),
     "3 s": pytest.mark.release("waits for a minute and a half"),
 }
 
 
-@pytest.mark.parametrize("network", [pytest.param(name, marks=RELEASE_MARKS.get(name, ())) for name in NETWORKS])
+@pytest.mark.parametrize("network", [pytest.param(name, marks=MARKS.get(name, ())) for name in NETWORKS])
 def test_terminal_phone_and_client_chat(room, network):
     """The terminal is connected before the network gets worse; the others connect through it."""
     room.start_teacher("--listen", room.first.address).shows("You are in geral")

@@ -13,11 +13,14 @@ from tests.support.lesson_cards import photograph
 from tests.support.lesson_room import SECONDS, lesson_room
 from tests.support.repetitions import repetitions
 from tests.support.tools import needs
+from tests.support.variants import nightly_unless_repeated
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.timeout(1800), needs("chromium")]
 CABLES = {"lab-02": "h2", "lab-03": "h3"}
 VOTERS = ("s1", *CABLES)
+ROUNDS = min(repetitions(1), 20)
+"""A round takes about 14 s, and has only six ways to go."""
 TIME = r"since \d\d:\d\d:\d\d"
 MAJORITY = re.compile(r"A majority is 2 of 3|at least 2 of 3 disks(\. It is| and) committed|✓ ≥ 2 of 3")
 """What a majority is, and that a commit has had one, holds whoever answers now."""
@@ -117,13 +120,14 @@ def break_and_mend(seed, hosts, room, prof):
     expect(page.locator(".fault.unknown")).to_have_count(0)
 
 
+@nightly_unless_repeated("reads every lens in a lab with pulled cables, for most of a minute")
 def test_no_lens_counts_or_quotes_a_server_whose_cable_is_pulled(tmp_path):
     def on_teachers_machine():
         with lesson_room(tmp_path, hosts, are_voters=True) as room, chromium() as browser, windows(browser) as window:
             prof = window(room.cluster.address, PROJECTOR)
             expect(prof.page.locator(".health")).to_contain_text("Healthy · 3 of 3")
             assert "error" not in room.cluster.run("/login ana")
-            for seed in range(1, 1 + repetitions(1)):
+            for seed in range(1, 1 + ROUNDS):
                 break_and_mend(seed, hosts, room, prof)
 
     try:

@@ -23,6 +23,10 @@ from tests.support.sockets import ending_context
 from tests.support.tools import missing
 from tests.support.waiting import wait_applied, wait_until
 
+further_lab = pytest.mark.nightly(
+    "restarts a lab of three; CI follows the advice for a reset, a recovery and a new server"
+)
+
 NAMES = ("lab2", "lab3")
 
 
@@ -88,6 +92,7 @@ def start_lab(lab, start, up):
     return start_lab
 
 
+@further_lab
 def test_damaged_server_and_a_blank_restart_name_the_reset_after_which_it_votes_again(lab, start_lab, start, call):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
@@ -103,7 +108,7 @@ def test_damaged_server_and_a_blank_restart_name_the_reset_after_which_it_votes_
     assert first.end() == 0
 
 
-@pytest.mark.parametrize("loss", ["reset", "damage"])
+@pytest.mark.parametrize("loss", ["reset", pytest.param("damage", marks=further_lab)])
 def test_first_machine_without_a_server_founds_no_rival_and_copies_the_messages_back(loss, lab, start_lab, up, call):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
@@ -125,6 +130,7 @@ def test_first_machine_without_a_server_founds_no_rival_and_copies_the_messages_
     assert [server.process.poll() for server in servers.values()] == [None, None]
 
 
+@further_lab
 def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, start_lab, up, call, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
@@ -155,6 +161,7 @@ def test_lab_without_a_majority_goes_on_when_its_servers_start_or_after_a_recove
     wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
 
 
+@further_lab
 def test_status_names_two_reimaged_voters_and_the_recovery_that_helps(lab, start, up, call):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")

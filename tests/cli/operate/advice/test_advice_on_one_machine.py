@@ -234,6 +234,7 @@ def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(d
     join()
 
 
+@pytest.mark.nightly("starts a process for each role; CI follows the advice to recover in a lab")
 def test_survivor_of_two_lost_disks_names_them_and_is_recovered(tmp_path, start, up, call):
     layout = Layout(tmp_path)
 
