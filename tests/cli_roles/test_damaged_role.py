@@ -35,7 +35,7 @@ def address(role):
     return re.findall(r"tcp://127\.0\.0\.1:\d+", role.errors())[-1]
 
 
-@pytest.mark.parametrize("moved", ["a", "abc"])
+@pytest.mark.parametrize("moved", ["a", pytest.param("abc", marks=pytest.mark.nightly("CI moves one server"))])
 def test_server_repairs_its_damaged_log_if_server_addresses_have_changed(tmp_path, context, moved):
     """No server knows an address beforehand: the genesis has none, and every start uses a different port."""
     with ProcessCluster(tmp_path) as village:

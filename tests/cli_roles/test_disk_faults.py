@@ -166,7 +166,11 @@ def test_server_stopped_by_a_full_disk_can_be_restarted_after_space_was_freed(sm
     assert live(folder / "s1").last_seq() >= acknowledged
 
 
-@pytest.mark.parametrize("mode", [(), ("--processes",)], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "mode",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_cluster_on_a_full_disk_does_not_wait_for_a_coordinator(small_disk, tmp_path, mode):
     folder, _grow = small_disk
     with Cluster(tmp_path, "--data", folder / "data", *mode) as cluster:

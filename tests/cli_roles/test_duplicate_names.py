@@ -2,6 +2,8 @@
 
 import signal
 
+import pytest
+
 from coreto.launcher.supervision.spawn import suspend
 from tests.support.plain import PlainClient
 from tests.support.roles import ProcessCluster
@@ -21,6 +23,7 @@ def test_new_server_with_the_name_of_a_running_voter_is_refused_before_it_has_da
         assert list((tmp_path / "later").rglob("server.db")) == []
 
 
+@pytest.mark.nightly("waits for a stalled voter; CI refuses the name of a running one")
 @not_on_windows("Windows cannot suspend a process with a signal")
 def test_new_server_with_the_name_of_a_voter_that_was_stalled_at_its_start_stops(tmp_path, context):
     with ProcessCluster(tmp_path) as village, PlainClient(context, village.reference, PATIENCE) as reference:

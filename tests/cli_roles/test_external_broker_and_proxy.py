@@ -126,6 +126,7 @@ def test_a_cluster_of_one_needs_no_reference(tmp_path, connect):
             again.close()
 
 
+@pytest.mark.nightly("three processes; CI has one server with an external reference")
 def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path, context):
     reference = free_address()
     with ForeignReference(reference), ProcessCluster(tmp_path, ()) as village:

@@ -193,7 +193,11 @@ def test_requests_have_the_chosen_timestamp_format(abroad, kind):
 # Beside the all-in-one.
 
 
-@pytest.mark.parametrize("how", [(), ("--processes",)], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "how",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_external_server_gets_requests_if_coreto_up_is_run_with_the_foreign_servers_flag(new_cluster, context, how):
     with new_cluster("--ephemeral", "--foreign-servers", *how) as cluster:
         backend = f"tcp://127.0.0.1:{cluster.base_port + 1}"

@@ -81,6 +81,7 @@ def test_client_can_use_a_cluster_of_processes(apart, connect):
     assert apart.warnings() == []
 
 
+@pytest.mark.nightly("starts three clusters; CI restarts one on its data")
 def test_cluster_can_switch_between_threads_and_processes_with_the_same_data(new_cluster, connect, tmp_path):
     for flags in (["--processes"], [], ["--processes"]):
         cluster = new_cluster("--data", tmp_path / "data", *flags)
@@ -92,6 +93,7 @@ def test_cluster_can_switch_between_threads_and_processes_with_the_same_data(new
         assert cluster.end() == 0
 
 
+@pytest.mark.nightly("one further moment; CI signals a cluster of processes in test_random_signals.py")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_signal_right_after_a_port_is_bound_stops_the_cluster(new_cluster, tmp_path, number):
     cluster = new_cluster("--data", tmp_path / "data", "--processes")
@@ -139,6 +141,7 @@ def test_killed_child_process_is_restarted_and_reported(lasting, connect, role):
     assert {before, after} <= set(again.ask("users")["users"])
 
 
+@pytest.mark.nightly("a further signal; CI kills each child")
 def test_child_process_stopped_by_another_program_is_restarted_and_reported(apart, connect):
     """The signal was not sent through Coreto, so it counts as a crash (architecture.md §5)."""
     before = apart.ready["processes"]["s2"]

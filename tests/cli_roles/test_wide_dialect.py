@@ -50,7 +50,11 @@ def test_wide_flag_adds_a_success_field_to_the_answers_on_every_port(new_cluster
         assert cluster.end() == 0
 
 
-@pytest.mark.parametrize("how", [[], ["--processes"]], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "how",
+    [[], pytest.param(["--processes"], marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_answers_have_no_success_field_by_default(new_cluster, connect, how):
     with new_cluster("--ephemeral", *how) as cluster:
         assert_narrow(connect(cluster.broker), "ana")
@@ -66,6 +70,6 @@ def test_wide_flag_can_be_set_by_an_environment_variable_or_the_settings_file(
     (tmp_path / "coreto.toml").write_text("wide = true\n", "utf-8")
     real = program.environment()
     monkeypatch.setattr("tests.support.cluster.environment", lambda: real | variable)
-    with new_cluster("--ephemeral", "--processes") as cluster:
+    with new_cluster("--ephemeral") as cluster:
         assert_wide(connect(cluster.broker), "ana")
         assert cluster.end() == 0

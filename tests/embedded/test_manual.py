@@ -7,6 +7,8 @@ import sys
 import textwrap
 from pathlib import Path
 
+import pytest
+
 import coreto
 from coreto import Client
 from tests.embedded.programs import SECONDS, run_python
@@ -61,6 +63,7 @@ def test_polling_example_takes_what_is_waiting(tmp_path):
     assert run_python(tmp_path, "-c", patient + POLLING) == "0\n1\n2\n3 stored\n"
 
 
+@pytest.mark.nightly("mypy begins without a cache; CI runs the examples")
 def test_examples_pass_strict_mypy(tmp_path):
     files = []
     for number, example in enumerate(examples("docs/en/python.md")):

@@ -14,6 +14,7 @@ from coreto.client.paging import Pager
 from coreto.wire.limits import HISTORY_ROWS_MAX, PLACES_MAX, TEXT_BYTES
 from tests.embedded.programs import SECONDS
 from tests.support.repetitions import repetitions
+from tests.support.variants import nightly_unless_repeated
 
 pytestmark = pytest.mark.usefixtures("coarse_clock")
 
@@ -61,6 +62,7 @@ def check_history(client, where, texts, position_of):
         assert client.history(**where, after=position_of(whole[0]), before=position) == whole[1:number]
 
 
+@nightly_unless_repeated("sends megabytes; CI reads more rows than fit into a reply")
 @settings(
     max_examples=repetitions(2),
     phases=[Phase.explicit, Phase.generate],

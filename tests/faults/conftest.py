@@ -6,8 +6,10 @@ import pytest
 
 from tests.support.breaking import Broken, breaking
 
+IN_PROCESSES = pytest.mark.nightly("CI runs this on threads, and each command on processes in effects/test_effects.py")
 
-@pytest.fixture(params=["threads", "processes"])
+
+@pytest.fixture(params=["threads", pytest.param("processes", marks=IN_PROCESSES)])
 def kind(request: pytest.FixtureRequest) -> str:
     """Whether the roles are threads or processes."""
     return str(request.param)

@@ -1,5 +1,7 @@
 """Every machine of a cluster is replaced, one after the other, twice: nothing is lost, and newcomers find it."""
 
+import pytest
+
 from coreto.net.sockets import make_context
 from tests.faults.village import CrashableCluster
 from tests.support.plain import PlainClient
@@ -9,6 +11,7 @@ ROUNDS = 2
 VOTE_SECONDS = 60.0
 
 
+@pytest.mark.nightly("six replacements of real processes; CI simulates them in test_churn.py")
 def test_cluster_survives_two_replacements_of_all_machines_and_accepts_a_new_learner(tmp_path):
     context = make_context()
     texts = []

@@ -13,6 +13,7 @@ import pytest
 from tests.support.own_network import machine_network
 from tests.support.program import environment
 from tests.support.tools import needs, require
+from tests.support.variants import marked
 
 ROOT = Path(__file__).parents[2]
 SHARED = (".venv", ".cache", "node_modules")
@@ -133,7 +134,7 @@ def test_generator_restores_its_emptied_file(checkout, script):
     assert filecmp.cmp(checkout / file, ROOT / file, shallow=False)
 
 
-@pytest.mark.parametrize("job", JOBS)
+@pytest.mark.parametrize("job", marked(JOBS, nightly, but=["release --notes"]))
 def test_job_prints_its_result(checkout, job):
     assert re.search(JOBS[job], run_script(checkout, job, statuses=DONE_OR_GOAL_MISSED), re.MULTILINE)
 
@@ -174,6 +175,7 @@ def test_format_repairs_a_file(checkout):
     assert file.read_text() == "x = 1\n"
 
 
+@nightly
 def test_mutate_kills_the_mutants_of_its_smallest_subject(checkout):
     with machine_network():  # it installs mutmut
         printed = run_script(checkout, "mutate majority")

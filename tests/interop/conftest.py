@@ -10,6 +10,7 @@ from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
 FORMED_SECONDS = 60.0
+APART = pytest.mark.nightly("CI runs the same clients against the cluster in one process")
 
 
 class Meeting(NamedTuple):
@@ -20,7 +21,7 @@ class Meeting(NamedTuple):
     servers: list[Server]
 
 
-@pytest.fixture(scope="module", params=["all-in-one", "nine processes"])
+@pytest.fixture(scope="module", params=["all-in-one", pytest.param("nine processes", marks=APART)])
 def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster | Meeting]:
     """A running cluster for the whole file."""
     folder = tmp_path_factory.mktemp("cluster")

@@ -26,6 +26,7 @@ from tests.support.program import END_SECONDS, environment
 from tests.support.roles import ProcessCluster, Role
 from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 from tests.tools.check.specimens import WORDS
 
@@ -156,6 +157,7 @@ def test_starter_programs_are_short(name):
     assert len((FOLDER / name).read_text("utf-8").splitlines()) < LINES_MAX
 
 
+@pytest.mark.nightly("a whole check for each language; CI checks the starters in Python")
 @pytest.mark.parametrize("part", ["client", "server"])
 @pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/tools/check has those in Python
 def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
@@ -250,7 +252,9 @@ def both_wrote(folder, name):
     return all(name.encode() in (folder / f"server-{letter}.log").read_bytes() for letter in "ab")
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "kind", marked(KINDS, pytest.mark.nightly("the same server in a further language"), but=["python", "c"])
+)
 def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(commands, tmp_path, context, kind):
     servers = free_address()
     with ProcessCluster(tmp_path, ()) as village:
@@ -290,6 +294,7 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
                 role.close()
 
 
+@pytest.mark.nightly("builds the server in Go, and sends it thousands of requests")
 @pytest.mark.skipif(sys.platform != "linux", reason="finds the threads of a process in /proc")
 def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_path, context):
     """Go's runtime sends SIGURG to preempt a goroutine. A call to ZeroMQ in that thread then fails with EINTR."""

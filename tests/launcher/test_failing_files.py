@@ -134,6 +134,7 @@ def test_only_copy_of_a_message_survives_each_failure_of_a_blank_disk(disk, tmp_
     assert number > 10
 
 
+@pytest.mark.nightly("starts a cluster for each operation on a file; CI fails those of other commands")
 def test_invitation(context, disk, monkeypatch):
     monkeypatch.setattr("coreto.launcher.lab.own_network.OwnNetwork.host", "127.0.0.1")
     for number in itertools.count(1):

@@ -9,7 +9,11 @@ from tests.support.program import run
 ELSEWHERE = "lab-01.invalid"
 
 
-@pytest.mark.parametrize("apart", [(), ("--processes",)], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "apart",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_other_roles_receive_the_advertised_host(new_cluster, tmp_path, apart):
     where = ("--listen", "0.0.0.0", "--advertise", ELSEWHERE)
     with new_cluster("--data", tmp_path / "data", "--servers", "1", *where, *apart) as running:

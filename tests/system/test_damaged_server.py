@@ -58,7 +58,11 @@ def stored(new_cluster, connect, tmp_path):
     return start
 
 
-@pytest.mark.parametrize("flags", [[], ["--processes"]], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "flags",
+    [[], pytest.param(["--processes"], marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_damaged_row_is_replaced_by_a_copy_from_another_server(stored, tmp_path, flags):
     cluster = stored(*flags)
     folder = tmp_path / "data" / "servers" / "s1"

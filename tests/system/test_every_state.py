@@ -22,6 +22,7 @@ from coreto.prompt.interpreter.parse import lane_of
 from coreto.prompt.session import ChatSession
 from tests.prompt.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 STATES = {
@@ -85,7 +86,14 @@ def press_ctrl_c(session, is_down):
             person.leaves()
 
 
-@pytest.mark.parametrize("state", STATES)
+@pytest.mark.parametrize(
+    "state",
+    marked(
+        STATES,
+        pytest.mark.nightly("CI types every command with and without a majority"),
+        but=["healthy", "no majority"],
+    ),
+)
 def test_every_command_answers(state, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     killed, verdict = STATES[state]

@@ -192,7 +192,11 @@ def test_private_message_arrives_without_polling_and_only_at_the_reader_with_the
         assert classmate.received() == []
 
 
-@pytest.mark.parametrize("log", [(), pytest.param(("--log", *OWN), marks=needs("nats-server"))], ids=["disk", "nats"])
+@pytest.mark.parametrize(
+    "log",
+    [(), pytest.param(("--log", *OWN), marks=[needs("nats-server"), pytest.mark.nightly("CI keeps the log on disk")])],
+    ids=["disk", "nats"],
+)
 def test_protection_outlasts_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
     def check(cluster):
         with Client(cluster.broker) as client:

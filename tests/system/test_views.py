@@ -66,7 +66,11 @@ def test_json_view_is_started_on_request(new_cluster, tmp_path, context, speak, 
         assert running.end() == 0
 
 
-@pytest.mark.parametrize("how", [(), ("--processes",)], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "how",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 @pytest.mark.parametrize("shape", ["text", "json"])
 def test_messages_are_also_published_as_msgpack_if_the_default_port_uses_text_or_json(
     new_cluster, context, speak, connect, how, shape

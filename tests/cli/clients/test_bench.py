@@ -50,7 +50,12 @@ def test_startup_time_is_printed_as_json(tmp_path):
     [
         ("fanout", "deliveries", ("--subscribers", "3", "--window", "8")),
         ("history", "rate", ("--clients", "1", "--messages", "500")),
-        ("failover", "gap_s", ("--processes",)),
+        pytest.param(
+            "failover",
+            "gap_s",
+            ("--processes",),
+            marks=pytest.mark.nightly("a cluster of processes; CI runs the other benchmarks"),
+        ),
         ("memory", "after_mib", ("--messages", "500")),
     ],
 )

@@ -13,7 +13,7 @@ CHAPTERS = 7
 
 @pytest.mark.parametrize(
     ("language", "word"),
-    [("pt", "Nada se perde"), ("en", "Nothing is lost")],
+    [("pt", "Nada se perde"), pytest.param("en", "Nothing is lost", marks=pytest.mark.nightly("the second language"))],
 )
 def test_tour_prints_its_chapters_and_a_verdict(language, word, tmp_path):
     finished = run("tour", "--fast", "--lang", language, "--out", tmp_path / "tour", seconds=SECONDS)

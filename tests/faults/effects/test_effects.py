@@ -85,7 +85,8 @@ def test_command_reaches_a_role_in_another_process(observed, row):
     row.check(observed, *row.targets)
 
 
-@pytest.mark.parametrize("row", sample_of(SERVER_ROWS), ids=name_of)
+@pytest.mark.nightly("a third setup; CI kills, pauses and cuts joined servers in tests/launcher/lab")
+@pytest.mark.parametrize("row", SERVER_ROWS, ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["joined"], indirect=True)
 def test_command_reaches_a_server_that_joined(observed, row):
     row.check(observed, *row.targets)

@@ -8,12 +8,17 @@ from coreto.launcher.jetstream.nats import OWN
 from coreto.teaching.scenarios.reading import read
 from coreto.teaching.scenarios.run import RunOptions, run_scenario
 from tests.support.tools import needs
+from tests.support.variants import marked
 
 
 @needs("nats-server")
 @pytest.mark.parametrize(
     "name",
-    ["coordinator-killed", "split-brain", "blank-disk"],
+    marked(
+        ["coordinator-killed", "split-brain", "blank-disk"],
+        pytest.mark.nightly("a further scenario on NATS"),
+        but=["coordinator-killed"],
+    ),
 )
 def test_verdict_of_a_scenario_is_valid_if_the_log_is_in_nats(name):
     options = RunOptions(name, "en", PromptRunner(), lambda _line: None, nowhere, OWN)

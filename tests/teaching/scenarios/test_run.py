@@ -23,6 +23,8 @@ from tests.support.running import holdings
 from tests.support.waiting import wait_until
 from tests.teaching.scenarios.conftest import altered, broken, built_in, run
 
+waits_in_vain = pytest.mark.nightly("waits for deadlines to pass; CI changes a line of other scenarios")
+
 
 def assert_valid(report):
     assert report.verdict == "valid", [(row.rule, row.findings) for row in report.rules if not row.passed] or report
@@ -139,11 +141,13 @@ class TestWithoutARule:
 class TestWithOneLineChanged:
     """Scenarios with one changed line."""
 
+    @waits_in_vain
     def test_partition_that_is_never_healed_makes_a_run_invalid(self, soon):
         scenario = altered_and_short("split-brain", 'do = ["/heal"]', "seconds = 0.1")
         finding = assert_broken(run(scenario), "caught_up")
         assert "lacks the message" in finding.what
 
+    @waits_in_vain
     def test_lost_majority_makes_a_run_invalid(self, soon):
         scenario = altered_and_short("no-majority", 'do = ["/restart {third}"]', "")
         finding = assert_broken(run(scenario), "progress")
@@ -166,12 +170,14 @@ class TestWithOneLineChanged:
     @pytest.mark.parametrize(
         ("name", "old", "new", "rule"),
         [
-            ("highest-returns", "stable = 1.5", "preempt = false", "steps"),
+            pytest.param("highest-returns", "stable = 1.5", "preempt = false", "steps", marks=waits_in_vain),
             ("prefix-topics", '"rua", "ruazinha"', '"rua", "praia"', "bare_exact"),
-            ("reference-lost", '"/kill {first}"', '"/kill {second}"', "steps"),
-            ("paused-coordinator", 'do = ["/resume {first}"]', "", "caught_up"),
-            ("lossy-network", 'do = ["/heal"]', 'do = ["/partition s1 | s2,s3"]', "caught_up"),
-            ("blank-disk", " --blank-disk", "", "steps"),
+            pytest.param("reference-lost", '"/kill {first}"', '"/kill {second}"', "steps", marks=waits_in_vain),
+            pytest.param("paused-coordinator", 'do = ["/resume {first}"]', "", "caught_up", marks=waits_in_vain),
+            pytest.param(
+                "lossy-network", 'do = ["/heal"]', 'do = ["/partition s1 | s2,s3"]', "caught_up", marks=waits_in_vain
+            ),
+            pytest.param("blank-disk", " --blank-disk", "", "steps", marks=waits_in_vain),
         ],
     )
     def test_run_is_invalid_if_a_changed_scenario_line_prevents_the_expected_outcome(self, name, old, new, rule, soon):
