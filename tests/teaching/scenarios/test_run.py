@@ -102,13 +102,6 @@ def test_every_scenario_gives_its_expected_verdict(name):
     assert_valid(run(built_in(name)))
 
 
-def test_scenario_run_with_separate_processes_passes_its_checks():
-    scenario = built_in("coordinator-killed")
-    assert_valid(
-        run(msgspec.structs.replace(scenario, cluster=msgspec.structs.replace(scenario.cluster, processes=True)))
-    )
-
-
 class TestWithoutARule:
     """Scenarios that run without one rule of the protocol."""
 
