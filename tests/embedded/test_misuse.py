@@ -117,13 +117,21 @@ def test_forked_child_uses_the_client_and_its_exit_leaves_the_unclosed_cluster_a
             try:
                 cluster.execute("status")
             except ClientError as error:
-                print(next(messages).message, "fork" in str(error))
+                print(f"child receives {next(messages).message!r}; its error names the fork: {'fork' in str(error)}")
             sys.exit()
-        print(os.wait()[1], next(messages).message, files == set(cluster.data.rglob("server.db*")))
+        print("exit status of the child:", os.wait()[1])
+        print(f"parent receives {next(messages).message!r}")
+        print("files are kept:", files == set(cluster.data.rglob("server.db*")))
         cluster.execute("restart s1")
-        print(len(client.history(user="ana")))
+        print("messages after a restart:", len(client.history(user="ana")))
     """
-    assert run_python(tmp_path, "-Wignore::DeprecationWarning", "-c", program) == "child True\n0 child True\n2\n"
+    assert run_python(tmp_path, "-Wignore::DeprecationWarning", "-c", program).splitlines() == [
+        "child receives 'child'; its error names the fork: True",
+        "exit status of the child: 0",
+        "parent receives 'child'",
+        "files are kept: True",
+        "messages after a restart: 2",
+    ]
     assert not list(tmp_path.glob("coreto-*"))
 
 

@@ -31,7 +31,7 @@ MILLISECONDS = {"java", "lite"}
 
 
 def program(name):
-    """Return a program that the tests need, or skip the test."""
+    """Return the path of a program. Without it the test fails, and says how to install it."""
     found = shutil.which(name)
     assert found, f"{name} was not found: {HINT}"
     return found
@@ -45,7 +45,7 @@ def run(command, seconds):
 
 
 def compile_with(compiler, *arguments):
-    """Run a compiler; skip the test if a library is missing."""
+    """Run a compiler. If it fails, so does the test, with advice for a missing library."""
     try:
         run([program(compiler), *arguments], BUILD_SECONDS)
     except AssertionError as error:
