@@ -1,11 +1,19 @@
-"""Copies a server's database file, and turns a copy into a server of a new cluster.
+"""Copies a stopped server's database file, and turns a copy into a server of a new cluster.
 
-A copy must never run under the replica id of the original: the original may have promised and acknowledged more since
-the copy was made, and the copy would break those promises (rule D6 of docs/design/replication.md). So before a copy
-runs, it gets a new replica id in a new cluster. Every message carries the id of its cluster, and servers ignore
-messages from other clusters. The copy keeps the whole log, because it holds acknowledged writes. An entry with the new
-voters is appended, in a higher epoch. It changes more than one voter at a time. That is safe here, because all voters
-of the new cluster, and no others, begin with this log; so all of it is committed too.
+Backups, recovery and `coreto erase` use this (see `launcher.offline.new_cluster`).
+
+A copy must never run under the replica id of the original. The original may have made promises and acknowledged entries
+since the copy was made, and the copy would break those promises (rule D6 of docs/design/replication.md). So
+`enter_new_cluster` changes a copy before it runs:
+
+1. It gets a new replica id, and the id of a new cluster. Servers ignore messages from other clusters, so the old
+   servers and the new ones cannot mix.
+2. It keeps the whole log, because that holds acknowledged writes.
+3. An entry that lists the new voters is appended, in a higher epoch.
+
+A running cluster may change only one voter at a time, or two majorities might not overlap. Replacing all voters is safe
+here, because every voter of the new cluster begins with this same log. For the same reason, the whole log counts as
+committed.
 """
 
 from __future__ import annotations
@@ -37,7 +45,9 @@ class FileSummary(msgspec.Struct, frozen=True):
     folder: Path
     bootstrap_record: BootstrapRecord
     last: Position
+    """The epoch and the index of the last entry in its log."""
     config: Config
+    """The latest list of voters."""
 
 
 def summarize_file(folder: Path) -> FileSummary | None:
@@ -67,7 +77,8 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
     def report_progress(_status: int, pages_left: int, pages_total: int) -> None:
         progress(1 - pages_left / max(pages_total, 1))
 
-    # `immutable` lets SQLite read the file from a read-only medium, but without a write-ahead log.
+    # With `immutable`, SQLite can read the file even from a read-only medium, but ignores a write-ahead log. If there
+    # is one, it holds the newest transactions, so the file must be opened normally.
     open_mode = "mode=rw" if has_wal(source) else "mode=ro&immutable=1"
     try:
         make_folder(target.parent)
@@ -78,7 +89,7 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
             closing(sqlite3.connect(target)) as target_database,
         ):
             source_database.execute("PRAGMA locking_mode = EXCLUSIVE")  # as in `open_database`
-            # This fails if the file is in use; `backup` would wait forever.
+            # Read something first, which fails if a running server has the file. `backup` would wait for ever.
             source_database.execute("SELECT count(*) FROM sqlite_schema")
             target_database.execute("PRAGMA synchronous = FULL")
             target_database.execute("PRAGMA fullfsync = ON")
@@ -99,12 +110,13 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
 
 
 def sqlite_uri(uri: str) -> str:
-    """Adapt the URI of a file. SQLite refuses a host in it, so a network share goes into the path."""
+    """Adapt the URI of a file for SQLite, which refuses a host in it. So the network share `file://host/a.db` becomes
+    `file:////host/a.db`."""
     return uri if uri.startswith("file:///") else uri.replace("file://", "file:////", 1)
 
 
 def has_wal(database: Path) -> bool:
-    """Whether a stopped server has left a write-ahead log. SQLite leaves it if the disk is too full to empty it."""
+    """Whether a stopped server has left a write-ahead log that is not empty, as after a crash or on a full disk."""
     wal = database.with_name(database.name + WAL_SUFFIX)
     return wal.exists() and wal.stat().st_size > 0
 

@@ -1,18 +1,20 @@
-"""Finds damaged ranges of the log on disk, so that they can be fetched again from other servers.
+"""Finds the damaged ranges of the log on disk, so that a repair can fetch them again from other servers.
 
-Each row holds a batch, the entries `first` to `last`, and h(last), where h(i) is the chain hash of the log up to index
-i.
+Each row of the table `log` holds one batch: the entries `first` to `last`. It also holds h(last), where h(i) is the
+chain hash of the log: the CRC-32 of the bytes of all entries from 1 to i. A row is *trusted* if it passes three checks:
 
-A row must pass three checks. Its checksum, which covers every column, must be correct. Its first entry must directly
-follow the last entry of the previous row. Its chain hash must continue the chain hash of the previous row: h(last) =
-CRC-32 of the bytes of its entries, continued from h(first - 1). Such a row is *trusted*.
+1. Its own checksum, which covers every column, is correct. Such a row is *intact*.
+2. Its first entry directly follows the last entry of the previous row.
+3. It continues the chain: the CRC-32 of its entries, continued from the previous row's hash, gives its own hash.
 
-A damaged range begins after the last row that passes all three checks. It ends before the next row that has a correct
-checksum and a higher index. If a row has a correct checksum and index but does not continue the chain, then either this
-row or the previous one does not belong to this log. Nothing shows which of the two, so the range includes both.
+A damaged range begins after the last trusted row, and ends before the next intact row with a higher index. If a row
+passes checks 1 and 2 but not 3, then either this row or the previous one does not belong to this log. Nothing shows
+which of the two, so the range includes both.
 
     rows: [1-3] [4-6] [7-9]    [4-6] has a wrong checksum, or is missing:     4 to 6 are damaged
                                [7-9] is intact, but does not continue h(6):   4 to 9 are damaged
+
+Missing rows at the end would leave no gap. So the one row of the table `log_end` records where the log should end.
 """
 
 from __future__ import annotations
@@ -42,6 +44,7 @@ class Row(NamedTuple):
     chain: int
     checksum: int
     has_config: int
+    """Whether one of the entries is a list of voters. A start finds those rows by this column."""
 
 
 class Boundary(NamedTuple):
@@ -85,9 +88,13 @@ def claimed_last(row: Row) -> int:
 
 
 def chain_before(batch: Batch) -> int:
-    """Return the chain hash of the entry before an intact `batch`, by running CRC-32 backwards over its bytes."""
-    # One step forwards is `state = TABLE[(state ^ byte) & 0xFF] ^ (state >> 8)`. The highest byte of the result comes
-    # from the table alone, and differs for each of its values. So it shows which one was used.
+    """Return the chain hash of the entry before an intact `batch`, by running CRC-32 backwards over its bytes.
+
+    If the row before it is damaged, this is the only way to learn the hash that the repaired entries must have.
+    """
+    # One step forwards is `state = TABLE[(state ^ byte) & 0xFF] ^ (state >> 8)`. The highest byte of the new state
+    # comes from the table's value alone, and no two values in the table have the same highest byte. So that byte shows
+    # which value was used, and the step can be undone.
     state = batch.chain ^ _MASK_32
     for byte in reversed(batch.body):
         table_index = _CRC_INDEX_BY_HIGH_BYTE[state >> 24]
@@ -121,6 +128,7 @@ class _DamageScanner:
         self._last_trusted_start = start
         """Where the last trusted row began."""
         self._damage_start: Boundary | None = None
+        """Where the current damaged range begins; None while the rows are trusted."""
         self._last_damaged_row: Row | None = None
         """The last row so far in this damaged range. It might show where the range ends."""
 

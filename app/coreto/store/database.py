@@ -1,8 +1,12 @@
-"""Opens database files in write-ahead mode, with a sync at every commit.
+"""Opens the SQLite files of servers and of the reference, runs their transactions, and explains their errors to users.
 
-Each file is used by only one thread. `synchronous=FULL` makes a commit return only when its bytes are on the disk. A
-server acknowledges a write only after that. A failed sync is fatal: the content of the disk is then unknown, and a
-second sync might report a false success (Rebello et al., ATC 2020).
+Each file is used by only one thread, in write-ahead mode. `synchronous=FULL` makes a commit return only when its bytes
+are on the disk. A server acknowledges a write only after that. A failed sync is fatal: the content of the disk is then
+unknown, and a second sync might report a false success (Rebello et al., ATC 2020).
+
+There are two kinds of errors. A `DiskError` is SQLite's own, and has no text for users. `unusable` turns it into a
+`StoreError`, which has one, and `explain` into the reason for which a running role halts. A *remedy* is the advice at
+the end of such a text, such as to wipe the server; it depends on who else has the data.
 """
 
 from __future__ import annotations
@@ -35,7 +39,8 @@ DiskError = sqlite3.Error
 
 
 AroundSync = contextlib.AbstractContextManager[None]
-"""Entered while a transaction waits for the disk."""
+"""A context manager that is entered while a transaction waits for the disk. A server uses it to let the other roles of
+its process run meanwhile (see `net.turn_lock`)."""
 NOTHING_AROUND_SYNC: AroundSync = contextlib.nullcontext()
 
 SERVER_REMEDY = Sentence("wipe_server")
@@ -198,8 +203,9 @@ def _refuse_damaged_wal(path: Path, remedy: Sentence) -> None:
 def _prepare(
     connection: sqlite3.Connection, path: Path, schema: Sequence[str], migrations: Sequence[Migration], *, upgrade: bool
 ) -> None:
-    # Two programs on one file would run the same replica twice. The system releases the lock when the process exits.
-    # SQLite needs no shared memory if this is set before the first read, so it can read the file on a full disk.
+    # Keep the file locked until it is closed, or two programs could run the same server from it. The system releases
+    # the lock when the process exits. If this is set before the first read, SQLite also needs no extra file for shared
+    # memory, so it can read the database even on a full disk.
     connection.execute("PRAGMA locking_mode = EXCLUSIVE")
     (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (version,) = connection.execute("PRAGMA user_version").fetchone()
@@ -220,7 +226,7 @@ def _prepare(
         )
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
-    connection.execute("PRAGMA fullfsync = ON")
+    connection.execute("PRAGMA fullfsync = ON")  # on macOS, a plain sync leaves the data in the disk's cache
     is_new_file = not object_count
     is_older_format = version < newest_format(migrations)
     if is_new_file:

@@ -4,9 +4,10 @@ Nothing is changed in place: SQLite keeps old bytes in free pages and in its wri
 in the tables. Instead every entry is copied to a new file, with a placeholder for each erased text, and the tables are
 derived from that log.
 
-Every entry keeps its index, and every message its number. That needs care, because the log recognises a retry by its id
-*and its text*. So equal texts get equal placeholders, and different texts different ones: a placeholder contains the
-index at which its text came first.
+Every entry keeps its index, and every message must keep its number. That needs care, because a client's retry can be in
+the log too, and is skipped only if it has the same id *and the same text* as an earlier entry. If erasing changed which
+texts are equal, other entries would be skipped, and later messages would get other numbers. So equal texts get equal
+placeholders, and different texts different ones: a placeholder contains the index at which its text came first.
 
     index 7: "hi"    index 8: "secret"    index 9: "secret" (a retry)    ->    "hi", ERASED + "8", ERASED + "8"
 """
@@ -56,7 +57,8 @@ def containing(words: str) -> Selects:
 
 
 def copies_of(folder: Path, index: int) -> Selects:
-    """Select the text at a log index, and the retries of its request: the log has those too."""
+    """Select the text at a log index, and its duplicates in the log: the copies that the broker has sent of that
+    request (they have the same key), and the client's retries (they have the same id)."""
     with inspected(folder) as store:
         batch = store.log.batch_at(index)
     entry = batch.entries()[index - batch.first] if batch else None
@@ -84,7 +86,8 @@ def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
 
 def write_without(source: Path, target: Path, selects: Selects, progress: Progress) -> None:
     """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
-    texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
+    texts. The file is only fit to begin a new cluster (see `copies`), because its chain hashes differ from those of the
+    old servers. Raise `StoreError` if a file cannot be used."""
     with inspected(source) as source_store, opened(target) as target_store:
         bootstrap_record = source_store.bootstrap_record()
         last_batch = source_store.log.last_batch()
@@ -121,6 +124,7 @@ class _Eraser:
     def __init__(self, selects: Selects) -> None:
         self._selects = selects
         self._chain = 0
+        """The chain hash of the new log so far. Every batch from the first erased text on gets a different one."""
         self._first_index_by_hash: dict[bytes, int] = {}
         """The index at which each erased text came first, by its hash."""
 

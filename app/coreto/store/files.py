@@ -1,7 +1,8 @@
 """Creates files and folders that survive a power cut and that only their owner can use.
 
-A power cut loses even a synced file if its directory entry was not synced. Windows syncs directories itself, and has
-access lists instead of modes.
+A power cut loses even a synced file if its directory entry was not synced. So these functions also sync the directory,
+except on Windows, which does that itself. Windows also ignores Unix modes such as 0o600, so there a file gets an
+*access list* of the accounts that may use it.
 """
 
 from __future__ import annotations
@@ -50,7 +51,8 @@ def make_private(path: Path) -> None:
 
 
 def has_modes(folder: Path) -> bool:
-    """Whether a file in this folder can be kept from other users. On FAT and on some shares, `chmod` has no effect."""
+    """Whether a file in this folder can be kept from other users. On FAT and on some shares, `chmod` has no effect. If
+    the test file cannot be created, assume that it can."""
     import tempfile
 
     try:
@@ -71,6 +73,8 @@ if sys.platform == "win32":
 
     @functools.cache
     def _access_list() -> ctypes.c_void_p:
+        """Return the security descriptor for `_set_access_list`: look up this user's id (SID), and put it into a
+        list."""
         kernel = ctypes.windll.kernel32
         security = ctypes.windll.advapi32
         this_process = ctypes.c_void_p(-1)
@@ -83,13 +87,15 @@ if sys.platform == "win32":
         security.ConvertSidToStringSidW(ctypes.c_void_p.from_buffer(user), ctypes.byref(user_id))
         # In Windows's notation (SDDL): allow full access to the system (SY), the administrators (BA) and this user.
         rights = "".join(f"(A;OICI;FA;;;{account})" for account in ("SY", "BA", user_id.value))
+        # "D:P": this list replaces the rights that are inherited from the parent folder.
         security.ConvertStringSecurityDescriptorToSecurityDescriptorW(f"D:P{rights}", 1, ctypes.byref(descriptor), None)
         kernel.CloseHandle(token)
         return descriptor
 
 
 def write_whole(path: Path, content: bytes) -> None:
-    """Write a file that only its owner can use. If this raises `OSError`, an existing file is unchanged."""
+    """Write a file that only its owner can use. The content goes to a temporary file, which then replaces `path`. So a
+    crash leaves either the old content or the new one. Raise `OSError` if that fails."""
     temporary = path.with_name(f"{path.name}.new")
     temporary.unlink(missing_ok=True)
     handle = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), OWNER_ONLY_FILE)
@@ -130,5 +136,6 @@ def sync_directory(path: Path) -> None:
 
 
 def is_missing_or_empty(path: Path) -> bool:
-    """A folder in a file's place is neither, although Windows gives it the size 0."""
+    """Whether there is nothing at `path`, or an empty file. False for a folder, although Windows gives it the size
+    0."""
     return not path.exists() or (path.is_file() and path.stat().st_size == 0)

@@ -1,10 +1,14 @@
-"""Stores the replicated log in SQLite: one row for each batch, with its bytes unchanged (architecture.md §7).
+"""Stores the replicated log in SQLite. Each row holds the bytes of one *batch*: consecutive entries of one epoch.
 
-A batch's `chain` ties its row to the one before. The single row of `log_end` repeats the last index and its chain hash,
-so that rows that are lost at the end are noticed.
+Three things reveal damage (`damage` has the search):
 
-A row with a wrong checksum is damaged. The log is not assumed to end there, because the rows after it might hold
-acknowledged writes.
+- Each row has a checksum of its own.
+- Its `chain`, the chain hash of the log up to its last entry, ties it to the row before.
+- The single row of the table `log_end` repeats the last index and its chain hash, so that rows that are lost at the end
+  are noticed.
+
+A damaged row raises `DamageError`. The log is not assumed to end there, because the rows after it might hold
+acknowledged writes. The server fetches the damaged range from its peers instead, and writes it as a *repair*.
 """
 
 from __future__ import annotations
@@ -28,6 +32,7 @@ from coreto.store.damage import (
 from coreto.wire.log import Batch, Config, Entry, is_intact, may_hold_config, slice_batch
 
 LOG_END = "CREATE TABLE log_end (place INTEGER PRIMARY KEY, last, chain, checksum)"
+"""`place` is always 1, so that a write replaces the single row."""
 LOG_SCHEMA = (
     "CREATE TABLE log (first INTEGER PRIMARY KEY, count, counter, replica, chain, checksum, has_config, body)",
     "CREATE INDEX log_configs ON log (first) WHERE has_config",
@@ -36,7 +41,8 @@ LOG_SCHEMA = (
 TAIL_ROWS = 64
 """Rows at the end of the log that every start verifies."""
 SCRUB_BYTES = 256 * 1024
-"""Maximum bytes that one call of `scrub` reads after its first row. An idle server pays for this every second."""
+"""One call of `scrub` stops after the row that exceeds this many bytes. That keeps it cheap, for even an idle server
+calls it every few seconds."""
 
 _COLUMNS = (
     "first, CAST(count AS INTEGER), CAST(counter AS INTEGER), CAST(replica AS BLOB), CAST(body AS BLOB), "
@@ -109,10 +115,9 @@ class StoredLog:
         self._last_scrubbed_row = 0 if reaches_end else rows[-1].first
 
     def _tail_start(self) -> Boundary:
-        """Return the position where the last `TAIL_ROWS` rows begin."""
+        """Return the position after the last intact row before the final `TAIL_ROWS` rows. Their check begins there."""
         for row in self._select_rows("ORDER BY first DESC LIMIT -1 OFFSET ?", (TAIL_ROWS,)):
             batch = intact_batch(row)
-            # The next row must continue the chain of this one.
             if batch is not None:
                 return Boundary(batch.last + 1, batch.chain)
         return START
@@ -217,6 +222,7 @@ class StoredLog:
             expected = Boundary(batch.last + 1, batch.chain)
 
     def _split_row_at(self, index: int) -> None:
+        """If `index` lies inside an intact row, make two rows of it, so that the second begins at `index`."""
         batch = self._intact_batch_at(index)
         if batch is None or batch.first == index:
             return

@@ -1,4 +1,8 @@
-"""Stores values by key (identity, promises, counters), each with a checksum."""
+"""The table `meta` of a server's file: single values by key, such as its identity and its promise (`server` lists
+them).
+
+Each value is stored with a CRC-32 of its key and itself at the end, so that damage is noticed when it is read.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
-"""Stores the data of the reference: the rank and address of each server, and the servers with which the cluster
-started."""
+"""Stores the data of the reference in a SQLite file with two tables.
+
+`servers` has the rank and the address of each server. `genesis` has the first voters: the servers with which the
+cluster started. The state machine, `core.reference.registry`, asks for changes with a `Persist` effect.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +38,7 @@ class ReferenceStore:
         self._connection = open_database(self._path, _SCHEMA, MIGRATIONS, _REMEDY)
 
     def ranks(self) -> dict[str, tuple[int, str]]:
+        """Return the rank and the address of each server, by name."""
         rows = self._connection.execute("SELECT name, rank, address FROM servers")
         return {name: (rank, address) for name, rank, address in rows}
 

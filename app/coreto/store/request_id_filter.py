@@ -1,13 +1,16 @@
-"""A Bloom filter for the ids in the table `requests`.
+"""A Bloom filter that says quickly that a request id is not in the table `requests`.
 
-Each write with an id is looked up there, in case it is a retry. Nearly all ids are new, and for most of these the
-filter saves the query. It uses one hash function, and is kept only in memory.
+That table remembers the ids of executed writes, so that a client's retry is not executed again (see
+`core.chat.deduplication`). So each write with an id is looked up there. Nearly all ids are new, and for most of these
+the filter saves the query. It uses one hash function, and is kept only in memory.
 
-The log is divided into ranges of equal length, and the column `age` holds the number of the range in which a request
-was logged. Ids are looked up only in the latest ranges, so each range has its own filter, and old ones are dropped.
+The log is divided into ranges of equal length. The column `age` holds the number of the range in which a request was
+logged, so despite its name, a higher `age` is newer. Ids are looked up only in the latest ranges, so each range has its
+own filter, and old filters are dropped.
 
-After a start, each lookup loads a few stored ids, and the filter rules nothing out until it has them all. Loading them
-at once would block every server for seconds at the first write, and the coordinator would lose its majority.
+After a start, the filters are empty. Each lookup then loads a few of the stored ids, and answers "might be stored"
+until all are loaded. Loading them at once would block every server for seconds at the first write, and the coordinator
+would lose its majority.
 """
 
 from __future__ import annotations
@@ -48,7 +51,7 @@ class RequestIdFilter:
         """Add rows of `requests`, which begin with their age and their id."""
         for row in rows:  # read by position, because unpacking would copy the other columns at every write
             bits = self._bits_by_age.get(row[0])
-            if bits is not None:
+            if bits is not None:  # without a filter yet, `_load_more` will find the row later
                 bit = hash(row[1]) % FILTER_BITS
                 bits[bit // 8] |= 1 << bit % 8
 

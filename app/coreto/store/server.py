@@ -16,6 +16,11 @@ a tuple:
 | `stream` | if the log is in NATS: the last message that was read, and the last log index then |
 | `is_copy` | whether the tables come from a snapshot that the other servers have not confirmed |
 | `rebuilds_to` | the index up to which discarded tables must be derived again |
+| `unborn` | the replica id of a server that has no `birth` yet (plain text) |
+| `peer …` | what each other server has promised and acknowledged (see `core.consensus.peer_memory`) |
+
+A running server changes the file through `ServerStore.persist`, which performs its `Persist` effects. Commands that
+work on a stopped server use `opened` or `inspected`.
 """
 
 from __future__ import annotations
@@ -67,7 +72,7 @@ _INITIAL_VALUES: dict[str, Value] = {
     "published": (0,),
     "checkpoint": (0, 0),
 }
-"""Initial values of a new server. A missing value means damage."""
+"""Initial values of a new server. They are stored together with its identity, so later a missing one means damage."""
 SCHEMA = (*META_SCHEMA, *LOG_SCHEMA, *table_schema())
 
 
@@ -130,6 +135,7 @@ class ServerStore:
         raw = self._meta.get("birth")
         if raw is not None:
             return msgspec.msgpack.decode(raw, type=BootstrapRecord)
+        # The identity is stored first. So if the file has other data, the identity was lost.
         if self._meta.keys() - {_EARLY_REPLICA_KEY} or not self.log.is_blank():
             raise damaged(Sentence("damaged_birth"))
         return None
@@ -152,7 +158,7 @@ class ServerStore:
         self._write_meta({"addresses": msgspec.msgpack.encode(alternating)})
 
     def has_run(self) -> bool:
-        """Whether the server has ever been started, or has got a log in another way."""
+        """Whether the server has ever been started, or has a log without that, as a restored copy has."""
         return self.bootstrap_record() is not None and (self.was_started() or not self.log.is_blank())
 
     def was_started(self) -> bool:
@@ -235,8 +241,8 @@ class ServerStore:
             self._meta.put("checkpoint", msgspec.msgpack.encode(write.install))
 
     def enter_cluster(self, bootstrap_record: BootstrapRecord, config: Batch) -> None:
-        """Become a server of a different cluster: append `config`, and keep only the log and the tables derived from
-        it."""
+        """Become a server of a different cluster (see `copies`). Append `config`, the batch with the new voters, and
+        keep only the log and the tables derived from it."""
         kept_values = {"published": self._value("published"), "checkpoint": self._value("checkpoint")}
         values = {
             **_INITIAL_VALUES,
@@ -277,12 +283,17 @@ class ServerStore:
         self.log.scrub(limit)
 
     def check_files(self) -> None:
-        """Raise `MovedError` if the files were moved or deleted."""
+        """Raise `MovedError` if the files were moved or deleted.
+
+        SQLite would go on writing to the open file without an error. The server would then acknowledge writes that its
+        next start cannot find.
+        """
         if _file_ids(self._paths) != self._file_ids_at_open:
             raise MovedError
 
     def known_voters(self, stored: StoredState) -> list[Voter]:
-        """Return all current and former voters that are still in the log, each with its last known address."""
+        """Return all current and former voters that are still in the log, each with its last known address. A repair
+        asks them for the damaged entries, so damage in the log is no error here."""
         voters = {voter.replica: voter for voter in stored.initial_config.voters}
         with contextlib.suppress(DamageError):
             voters |= {voter.replica: voter for _index, config in self.log.configs() for voter in config.voters}

@@ -1,6 +1,7 @@
-"""The history of the derived tables in a server's file: what each format from 3 on has added (see `migrations`).
+"""The migrations of the derived tables in a server's file: what each format from 3 on has added (see `migrations`).
 
-`core.chat.tables` describes their columns.
+They run only for a file of an older version. A new file gets all tables directly from `core.chat.tables`, which also
+describes their columns. The text of each migration says what its format has introduced.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Stores in SQLite the tables that are derived from the log: users, channels, messages and so on.
 
-The rows of a snapshot are *staged* in a second set of tables, which replaces the first when the snapshot is complete.
+`core.chat.tables.TABLES` lists the columns of each table: those of its *key*, and those of its *value*. All SQL here is
+generated from that list, and rows are passed as a tuple for the key and a tuple for the value.
+
+A server that is far behind gets a snapshot: a copy of another server's tables, in many messages. Its rows are *staged*
+in a second set of tables, which replaces the first when the snapshot is complete.
 """
 
 from __future__ import annotations
@@ -29,7 +33,7 @@ def table_schema() -> tuple[str, ...]:
 
 
 def add_table_checksums(connection: sqlite3.Connection) -> None:
-    """Store the checksum of each table in a file of format 10."""
+    """Compute and store the checksum of each table. This is a step of the migration from format 10 to 11."""
     for table in CHECKED:
         keys, values = TABLES[table]
         rows = connection.execute(f"SELECT {', '.join((*keys, *values))} FROM {table}")
@@ -39,7 +43,9 @@ def add_table_checksums(connection: sqlite3.Connection) -> None:
 
 def _create_statement(table: str, prefix: str = "") -> str:
     keys, values = TABLES[table]
-    # Without a rowid, SQLite reads whole rows to compare their keys, and the rows of the index of words are large.
+    # WITHOUT ROWID stores the rows in the order of their keys, which suits small rows. But a lookup then reads whole
+    # rows to compare their keys. So the `LOCAL` tables, which include the search index with its large rows, are
+    # ordinary ones.
     kind = "" if table in LOCAL else " WITHOUT ROWID"
     return f"CREATE TABLE {prefix}{table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})){kind}"
 
@@ -77,7 +83,8 @@ class StoredTables:
         for bound, comparison in ((after, ">"), (before, "<")):
             if not bound:
                 continue
-            # A bound must not repeat the prefix: SQLite would then read all rows from the prefix's first one.
+            # Leave the prefix's columns out of a bound. With `a = 1 AND (a, b) > (1, 5)`, SQLite would read all rows
+            # from the first one with a = 1, instead of jumping to b = 5.
             extends_prefix = len(bound) > len(prefix) and bound[: len(prefix)] == prefix
             skipped_columns = len(prefix) if extends_prefix else 0
             columns = keys[skipped_columns : len(bound)]
@@ -105,7 +112,8 @@ class StoredTables:
             self._put_rows(table, new_rows)
 
     def _put_rows(self, table: str, rows: list[Value]) -> None:
-        """Hot path: one statement for many rows takes half the time of one for each."""
+        """Insert or replace rows, `ROWS_PER_STATEMENT` in one statement, and the rest one by one. This is on the hot
+        path, and one statement for many rows takes half the time of one for each."""
         rest = len(rows) % ROWS_PER_STATEMENT
         for start in range(0, len(rows) - rest, ROWS_PER_STATEMENT):
             cells = list(chain.from_iterable(rows[start : start + ROWS_PER_STATEMENT]))
@@ -132,7 +140,7 @@ class StoredTables:
         for table in TABLES:
             self._connection.execute(f"DROP TABLE {table}")
             self._connection.execute(f"ALTER TABLE {STAGED}{table} RENAME TO {table}")
-        self._request_ids.clear()
+        self._request_ids.clear()  # the filter describes the former table
 
     def _staged_tables(self) -> list[str]:
         names = self._connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()

@@ -93,6 +93,9 @@ def find_wal_damage(database: Path) -> int | None:
 
 
 def _find_damaged_frame(header: _Header, frames: Iterator[_Frame]) -> int | None:
+    """Apply the test from the top of this file. Return the number of the first invalid frame if a valid frame of a
+    later transaction follows. If the header is damaged, any valid frame is enough, because SQLite would drop them
+    all."""
     is_header_damaged = header.salts is None
     first_invalid = 0 if is_header_damaged else None
     previous_stored = header.stored_checksum
@@ -104,7 +107,9 @@ def _find_damaged_frame(header: _Header, frames: Iterator[_Frame]) -> int | None
             if not frame.has_current_salts or frame.stored_checksum != computed:
                 first_invalid = frame.number
         elif frame.has_current_salts and (follows_commit or is_header_damaged):
-            # The damage may be in the previous frame's content or in its stored checksum, so try to continue both.
+            # A frame's checksum continues that of the previous frame, which may be the damaged one. If its content is
+            # damaged, its stored checksum is the right one to continue. If its stored checksum is damaged, the computed
+            # one is. So try both.
             computed_from_stored = _checksum(frame.checked_bytes, previous_stored, header.byte_order)
             if frame.stored_checksum in (computed, computed_from_stored):
                 return first_invalid  # this valid frame was written after the invalid one had been synced
