@@ -1,8 +1,11 @@
 """A whole cluster on one computer: its data folder, its control endpoint, and the parts that run its roles.
 
-`Cluster` only connects these parts (architecture.md §5). When something must change while it runs, one of the parts
-returns a new `ClusterDescription`. `_switch_to` gives it to the supervisor, in the control thread; after the start,
-only that thread changes the cluster.
+`Cluster` only connects these parts (docs/design/architecture.md §5). A running cluster changes in one way. A part, such
+as `OwnNetwork` after the computer got a new address, returns a new `ClusterDescription`. `_switch_to` gives it to the
+supervisor, which makes the roles match it.
+
+After the start, only the *control thread* (`ControlWorker`) changes the cluster. It answers the requests to the control
+endpoint, runs the jobs that other threads submit, and calls `_on_tick` at least once a second.
 """
 
 from __future__ import annotations
@@ -66,10 +69,10 @@ __all__ = ["Cluster", "ClusterOutputs", "StartError"]
 
 
 class ClusterPage(Protocol):
-    """The page of a cluster."""
+    """The web interface. It is a protocol, because the package `page` is in a higher layer."""
 
     address: str
-    """With the owner's key; empty until the page is open."""
+    """The URL for the user who runs the cluster, with its access key; empty until the page is served."""
 
     def offer(self, *, share: bool, lesson: str = "") -> dict[str, Any]:
         """Open the page in the browser or, with `share`, make it available to phones. Return its addresses, or raise
@@ -84,7 +87,8 @@ class ClusterOutputs(NamedTuple):
     sink: Sink = nowhere
     page: ClusterPage | None = None
     watch: Callable[[Sink, EventRing, Path], Sink] = lambda sink, ring, folder: sink
-    """Puts a checker before `sink`. It may save the latest events in the data folder."""
+    """Wraps `sink`; it also gets the latest events and the data folder. `coreto up` uses this to check the invariants
+    of the protocol on each event, and to save the latest events when one is violated."""
     on_failure: Callable[[ThreadError], object] = escalate
     """Called in a thread that has died and cannot be restarted. Another thread must then stop the cluster."""
 
@@ -154,8 +158,9 @@ class Cluster:
         return has_lock
 
     def start(self, *tokens: CancelToken, waits_for_lab: bool = True) -> None:
-        """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
-        machines. `tokens` cancel the waits, but not an upgrade or a take-over that has begun."""
+        """Start every role, and wait until users can log in. If `waits_for_lab` is false, do not wait for voters on
+        other machines. `tokens` cancel the waits; the steps before them, such as an upgrade of the files, always run to
+        their end."""
         description = self._read_folder(self.description)
         description = self._resting_servers.read(description)
         description = self._other_machines.prepare(description)
@@ -167,8 +172,8 @@ class Cluster:
         self._control.announce()
 
     def _wait_until_ready(self, *, waits_for_lab: bool) -> None:
-        """Wait until users can log in. If voters on other machines are still missing after a moment, name them; without
-        `waits_for_lab`, return then."""
+        """Wait until users can log in. If voters on other machines are still missing after `AWAITED_SECONDS`, show
+        their names, and go on waiting only if `waits_for_lab` is true."""
         is_awaiting = False
         if self._voters_elsewhere:
             is_awaiting = not wait_for_event(self._events.ready, AWAITED_SECONDS)
@@ -178,8 +183,8 @@ class Cluster:
             wait_until_ready(self._events, self._supervisor, self._awaited_voters)
 
     def change(self, transform: Callable[[ClusterDescription], ClusterDescription]) -> None:
-        """Soon, make the cluster match the description that `transform` returns for the current one. May be called from
-        any thread."""
+        """Ask the control thread to replace the description with `transform(description)`, and return without waiting.
+        May be called from any thread."""
         self._control.submit(lambda: self._switch_or_notify(transform(self.description)))
 
     def record_messages(self) -> None:
@@ -211,11 +216,12 @@ class Cluster:
             self._temporary_folder.cleanup()
 
     def _read_folder(self, description: ClusterDescription) -> ClusterDescription:
-        """Return the description with the servers and the stream of the data folder."""
+        """Prepare the servers in the data folder, and open its NATS stream if it has one. Return the description with
+        both added."""
         identities, self._voters_elsewhere = prepare_servers(self.folder, description, self._events.notify)
         description = replace(description, identities=identities)
         if description.addresses.is_open:
-            # Fix the address that other machines are told, so that it stays the same while this computer has it.
+            # Choose the advertised address now, so that it stays the same as long as this computer has it.
             addresses = replace(description.addresses, preferred=description.addresses.advertised_host)
             description = replace(description, addresses=addresses)
         has_stream = description.log or self.folder.stream.exists()
@@ -237,7 +243,7 @@ class Cluster:
         former_description = self.description
         if new_description == former_description:
             return
-        if new_description.successor:  # this machine is an ordinary chat from now on
+        if new_description.successor:  # another machine has taken over; this one runs no broker for the bots
             self.bots.resize(0, ())
         try:
             self._apply(new_description)
@@ -303,8 +309,8 @@ class Cluster:
         )
 
     def info(self) -> dict[str, Any]:
-        """Return the addresses of this cluster, and the id of each role that is a process. The addresses are those for
-        other machines; in a lab, `near` has those for this computer."""
+        """Return the addresses of this cluster, and the process id of each role that is a process. The addresses are
+        those for other machines. In a lab, the key `near` also has those for clients on this computer."""
         cluster = self.description
         advertised = cluster.addresses.advertised
         info: dict[str, Any] = {
@@ -333,7 +339,7 @@ class Cluster:
 
     def _awaited_voters(self) -> tuple[str, ...]:
         """Return the voters on other machines that the start still waits for."""
-        if self._events.ready.is_set() or self.description.seeds:
+        if self._events.ready.is_set() or self.description.seeds:  # with seeds, this start took over a running lab
             return ()
         return tuple(name for name in self._voters_elsewhere if name not in self._supervisor.snapshot.joined)
 
@@ -352,7 +358,8 @@ class Cluster:
         self._other_machines.retry_journal()
 
     def _restart(self, request: Restart) -> dict[str, Any]:
-        """Restart a role. After a blank disk, the reply says where the server's latest data was set aside."""
+        """Restart a role, or start a resting server. With `blank_disk`, the server's data is first copied and then
+        deleted, and the reply's `set_aside` is the folder of the latest copy."""
         from coreto.launcher.offline.set_aside import copies_by_number
 
         is_resting = request.name in self.description.resting
@@ -370,7 +377,8 @@ class Cluster:
         try:
             return self._dispatch(request)
         finally:
-            self._supervisor.publish()  # before the reply, after which its receiver may ask another thread
+            # Update the snapshot before the reply is sent: the client may next ask a thread that only reads snapshots.
+            self._supervisor.publish()
 
     def _dispatch(self, request: ControlRequest) -> dict[str, Any]:
         match request:
@@ -400,7 +408,7 @@ class Cluster:
             case Restart():
                 return self._restart(request)
             case _:
-                self._supervisor.record_heartbeats()  # they show what a fault does
+                self._supervisor.record_heartbeats()  # any other request is a fault, and heartbeats show its effect
                 return self._supervisor.injector.handle(request)
 
 

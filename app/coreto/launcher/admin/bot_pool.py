@@ -63,7 +63,8 @@ class BotPool:
         return {name: _reason_of(error, name) for name, error in errors.items() if error is not None}
 
     def resize(self, count: int, unused_names: Sequence[str]) -> None:
-        """Stop the newest bots, or start more, until `count` are running. `unused_names`: `count` names for them."""
+        """Stop the newest bots, or start more, until `count` are running. New bots take the names of stopped ones
+        first, and then `unused_names`, which the caller has chosen."""
         with self._lock:
             while len(self._running) > count:
                 name, running_bot = self._running.popitem()
@@ -86,6 +87,7 @@ class BotPool:
         self._threads.start(name, partial(self._run, running_bot), running_bot.stop)
 
     def _run(self, running_bot: _RunningBot) -> None:
+        """Run a bot until it is stopped. It starts again after an outage of the cluster; any other error ends it."""
         with running_bot.client:
             while not running_bot.stopped.is_set():
                 try:

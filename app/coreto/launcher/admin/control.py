@@ -1,8 +1,10 @@
-"""The control endpoint of a running cluster, on loopback (architecture.md §5).
+"""The control endpoint of a running cluster, and the *control thread* that serves it (docs/design/architecture.md §5).
 
-The address and the token are in a file in the data folder. Requests without the token get no reply.
+The endpoint listens on loopback. Its address and a random token are in `control.json` in the data folder, which only
+the cluster's user can read. Requests without the token get no reply.
 
-Other threads hand *jobs* to its thread with `submit`, so that one thread makes every change to the cluster.
+Other threads hand *jobs* (functions) to the control thread with `submit`, so that one thread makes every change to the
+cluster.
 """
 
 from __future__ import annotations
@@ -43,8 +45,8 @@ class _TokenField(msgspec.Struct):
 
 
 class ControlWorker(Worker):
-    """Answers requests to the control endpoint, and runs the supervisor's jobs in the same thread. The thread
-    outlives a request or a job that fails."""
+    """The control thread: answers requests, and runs the submitted jobs. It keeps running if a request or a job raises
+    an exception."""
 
     def __init__(
         self,
@@ -75,11 +77,13 @@ class ControlWorker(Worker):
         return int(self._address.rpartition(":")[2])
 
     def submit(self, job: Callable[[], None]) -> None:
-        """Run a job in this thread, even if it has not begun yet. May be called from any thread."""
+        """Queue a job for the control thread; if that thread has not started yet, the job runs when it does. May be
+        called from any thread."""
         self._jobs.append(job)
         self.send_command(_WAKE)
 
     def deadline(self, now: float) -> float:
+        """Return when the next turn is due: at once, if jobs are waiting."""
         return now if self._jobs else super().deadline(now)
 
     def open(self) -> None:

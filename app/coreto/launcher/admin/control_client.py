@@ -2,6 +2,9 @@
 
 The endpoint's address and a secret token are in a file in the data folder, which `ControlClient` reads. From another
 machine, `RemoteJournalClient` can only read the journal and the active faults.
+
+After a fault, the cluster sends each role a numbered `Mark`, which the role confirms once it has applied the fault. If
+a role is slow, the reply lists it with its mark as `unconfirmed`, and this client waits (see `injector`).
 """
 
 from __future__ import annotations
@@ -144,8 +147,12 @@ class JournalClient(ABC):
         raise refusal
 
     def _wait_for_marks(self, marks: dict[str, int]) -> None:
-        """Wait until each of these roles has confirmed its mark or a later one, or has ended. A server on another
-        machine that has dropped out of the cluster confirms nothing: it may only be unplugged."""
+        """Wait until each of these roles has confirmed its mark or a later one, or has ended; else raise
+        `TimedOutError`.
+
+        A joined server that has vanished from the list of roles does not count as ended: its machine may only be
+        unplugged. It cannot confirm either, so it is not waited for, and the error names it.
+        """
         deadline = time.monotonic() + CONFIRMATION_SECONDS
         while True:
             faults = self.in_force()
@@ -176,9 +183,8 @@ class RemoteJournalClient(JournalClient):
     def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]:
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
-            socket.create_connection(
-                (host, int(port)), INFO_TIMEOUT_MS / 1000
-            ).close()  # ZeroMQ does not report a refusal
+            # Try a plain connection first, to fail at once if nothing listens. ZeroMQ would keep trying.
+            socket.create_connection((host, int(port)), INFO_TIMEOUT_MS / 1000).close()
             return exchange(self._address, {}, request, INFO_TIMEOUT_MS)
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
             raise UnreachableError(
@@ -197,8 +203,8 @@ class ControlClient(JournalClient):
         self._control_file = file
 
     def info(self) -> dict[str, Any]:
-        """Return the cluster's addresses (see `Cluster.info`). Only an open cluster has `near`: those for this
-        computer."""
+        """Return the cluster's addresses (see `Cluster.info`). Only an open cluster's reply has the key `near`, with
+        the addresses for clients on this computer."""
         try:
             return self._exchange(Info(), INFO_TIMEOUT_MS)
         except TimedOutError:  # the cluster is paused, or was killed and left the file behind
@@ -207,12 +213,13 @@ class ControlClient(JournalClient):
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
         info = self.info()
-        # With --advertise, an open cluster may name loopback.
+        # The broker's address is not enough: with --advertise, an open cluster may give a loopback address.
         has_key = "near" in info or is_network_address(info["broker"])
         return read_key(self._control_file.parent) if has_key else None
 
     def publisher_address(self) -> str:
-        """Return the proxy's address for publishers on this computer."""
+        """Return the proxy's address for publishers on this computer. `info` lacks it, so it is derived from the
+        broker's address."""
         info = self.info()
         broker = str((info.get("successor") or info.get("near") or info)["broker"])
         if broker.startswith("inproc:"):
@@ -230,24 +237,25 @@ class ControlClient(JournalClient):
             self.ask(Restart(name))
 
     def refuse_resting(self, name: str) -> None:
-        """Raise `RefusedError` if a server that is to lose its vote rests, and so has none."""
+        """Raise `RefusedError` if the server that the user wants to remove from the voters rests: it has no vote."""
         if name in self.info().get("resting", ()):
             message = _("{name} has no vote, and has stopped. To bring it back, type /promote {name}.", name=name)
             raise RefusedError(message, "refused")
 
     def other_addresses(self, access: NetworkAccess) -> list[str]:
-        """Return the addresses of the cluster's computer, which is this one, that invitations do not show."""
+        """Return this computer's IP addresses, except the one that invitations show."""
         return [host for host in own_addresses() if host != access.host]
 
     def wait_info(self, seconds: float, *, is_ready: bool = True) -> dict[str, Any]:
-        """Return the addresses of the cluster when users can log in or, without `is_ready`, when it answers. If that
-        takes more than `seconds`, raise `UnreachableError`."""
+        """Wait until users can log in, and return `info`. If `is_ready` is false, wait only until the cluster answers.
+        Raise `UnreachableError` if that takes more than `seconds`."""
         deadline = time.monotonic() + seconds
         while True:
             try:
                 info = self.info()
                 if info["ready"] or not is_ready:
                     return info
+                # `open` without arguments changes nothing; it only returns the voters that the start waits for.
                 raise UnreachableError(awaited_voters_notice(self.open().awaited), "silence")
             except UnreachableError:
                 if time.monotonic() >= deadline:

@@ -6,9 +6,15 @@ A *role fault* affects one role: it is killed or paused, or its disk or clock mi
 messages from one role to another. The roles apply most faults themselves, on a command. The injector remembers the
 active ones, so that a restarted role gets them again.
 
-A request is done when its fault is in force. For that, each role gets a numbered `Mark` after its commands, and
-confirms it when it has carried them out. A role may need long for that, for example during a write to a slow disk. The
-reply then names the marks that are *unconfirmed*, and the client waits for them, so that this thread stays free.
+A request is done only when its fault is in force. Roles carry out their commands in order, so that is found out in
+these steps:
+
+1. After the commands, the injector sends each running role a `Mark` with a new number.
+2. A role confirms the mark when it reaches it (`on_mark`). The injector waits up to `COMMAND_TIMEOUT` for that.
+3. A role that the fault affects, and that has not confirmed yet, is *lagging*; it may be writing to a slow disk, for
+   example. The reply lists it as `unconfirmed`, and the client goes on waiting, so that this thread stays free.
+
+Each class of fault (see `faults.roles`) calls back the methods that it needs, such as `kill` or `send_fault`.
 """
 
 from __future__ import annotations
@@ -35,7 +41,7 @@ FAULTS_MAX = 256
 COMMAND_TIMEOUT = 2.0
 """Maximum seconds for which the injector itself waits until a command has been carried out."""
 HOLD_SECONDS = 3 * COMMAND_TIMEOUT
-"""Maximum seconds without a comparison of clocks while several of them jump."""
+"""Maximum seconds for which clock synchronization is held back while one request makes several clocks jump."""
 CLIENTS = "clients"
 """The name that stands for all clients of the broker, as one end of a link."""
 LinkFaultsByKey = dict[tuple[str, str, str, str], AnyLinkFault]
@@ -108,6 +114,7 @@ class FaultInjector:
             case InForce():
                 return dict(msgspec.to_builtins(self.in_force()))
             case RoleFault():
+                # A name such as `s1,s2` stands for several roles.
                 role_faults = [request] if request.name in self._roles else request.parts()
                 self._inject_role_faults(role_faults)
                 return self.reply_about([fault.name for fault in role_faults])
@@ -118,7 +125,8 @@ class FaultInjector:
             case _:
                 raise RequestRefusedError("unknown_request")
         links = (*former_links.values(), *self._link_faults.values())
-        # A role that lags may not have applied an earlier /heal yet.
+        # Wait for both ends of each link that has or had a fault, and for lagging roles, which may not have applied an
+        # earlier /heal yet.
         names = {name for link in links for name in (link.source, link.target)} | self._lagging().keys()
         self._wait_for_roles(awaited_names=names)
         return self.reply_about([name for name in names if self.state(name) == "running"])
@@ -138,10 +146,10 @@ class FaultInjector:
             self._marks_changed.notify_all()
 
     def on_clocks_compared(self, names: Iterable[str], round_started_at: float) -> None:
-        """Handle the report that the coordinator has compared and corrected the clocks of these servers.
+        """End the /skew faults of these servers, because the coordinator has compared and corrected their clocks.
 
         `round_started_at`: a monotonic time at or before the start of the comparison. A clock that jumped later may
-        have been read before its jump.
+        have been read before its jump, so its fault stays active.
         """
         for name in names:
             faults = self._role_faults.get(name, {})
@@ -168,10 +176,9 @@ class FaultInjector:
         self._wait_for([name for name in self._roles if self.state(name) == "running"], awaited_names)
 
     def _wait_for(self, names: list[str], awaited_names: Collection[str]) -> None:
-        """Wait a short time until all commands to these roles have been carried out. Those that are also in
-        `awaited_names` count as lagging until they have confirmed.
+        """Send a new mark to the roles in `names`, and wait up to `COMMAND_TIMEOUT` until they have confirmed it.
 
-        A role carries out its commands in order. So we send each one a `Mark`, and wait until it confirms that.
+        After that time, those that are also in `awaited_names` count as lagging until they confirm.
         """
         mark_number = self._new_mark()
         for name in names:
@@ -193,7 +200,7 @@ class FaultInjector:
         """Return why a role stopped, and update its state.
 
         - `killed`: a request has killed or stopped it.
-        - `cut`: an active fault has ended it.
+        - `cut`: a fault that was waiting for its moment has ended it, as after `/kill s3 --at after-persist`.
         - `given up`: it counted as down already, as after a failed start.
         - `crashed`: none of these.
         """
@@ -227,7 +234,7 @@ class FaultInjector:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
         self._states[name] = state
         self._awaited_marks.pop(name, None)
-        # A fault that has a command to undo it outlasts the run of its role.
+        # A fault that only the user can end, such as a slow disk, stays active after a restart.
         self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.undo_command}
 
     # Called by faults.
@@ -250,7 +257,8 @@ class FaultInjector:
         self._wait_for_end(name)
 
     def _wait_for_end(self, name: str) -> bool:
-        """Return whether a role has ended in time. Otherwise it lags until it ends: it never gets the awaited mark."""
+        """Wait for a role to end, and return whether it did so in time. If not, await a mark that is never sent, so
+        that the role counts as lagging until it has ended."""
         has_ended = self._roles[name].join()
         if not has_ended:
             self._awaited_marks[name] = self._new_mark()
@@ -302,7 +310,7 @@ class FaultInjector:
         are_several_clock_jumps = len(faults) > 1 and faults[0].ends_with_comparison
         with self._between_clock_rounds() if are_several_clock_jumps else nullcontext():
             for fault in faults:
-                self._record_event(fault.event())  # first, because its effects may be reported before it returns
+                self._record_event(fault.event())  # before the injection, so that it precedes the fault's effects
             for fault in faults:
                 fault.inject(self)
             self._wait_for_roles(awaited_names=[fault.name for fault in faults])
@@ -399,6 +407,7 @@ class FaultInjector:
         return FaultsInForce(tuple(roles), tuple(self._link_faults.values()), lagging=lagging)
 
     def _role_state(self, name: str, *, is_lagging: bool) -> RoleState:
+        """A role that has not confirmed its pause or its end yet is reported as running."""
         state, faults = self.state(name), tuple(self._faults_of(name))
         if is_lagging and state != "running":
             return RoleState(name, "running", faults, requested_state=state)

@@ -1,4 +1,8 @@
-"""The requests to the control endpoint of a running cluster, except those that inject faults."""
+"""The requests to the control endpoint of a running cluster, and the replies that have a type.
+
+`ControlClient` sends them, and `Cluster` answers them. The docstring of a request says what it asks for. The requests
+that inject faults are in the package `faults`.
+"""
 
 from __future__ import annotations
 
@@ -39,24 +43,25 @@ class ShowPage(ControlRequest, frozen=True, tag="page"):
 
     share: bool = False
     lesson: str = ""
-    """The lesson that the browser begins."""
+    """The lesson with which the page opens, or an empty string."""
 
 
 class OpenToNetwork(ControlRequest, frozen=True, tag="open"):
-    """Choose the address that invitations show, unless `host` is empty. With `terminals`, also let terminals and
-    servers of other machines in, as `--listen 0.0.0.0` does. Return a `NetworkAccess`; the default request changes
-    nothing."""
+    """Change how other machines reach the cluster, and return a `NetworkAccess`. With the default values, the request
+    changes nothing."""
 
     host: str = ""
+    """The address of this computer that invitations show from now on."""
     terminals: bool = False
+    """Whether to open the roles' ports to the terminals and servers of other machines, as `--listen 0.0.0.0` does."""
 
 
 class Bots(ControlRequest, frozen=True, tag="bots"):
-    """Keep `count` bots running; the default request changes nothing. Return the names of the running bots."""
+    """Keep `count` bots running; with None, change nothing. Return the names of the running bots, and their errors."""
 
     count: int | None = None
     unused_names: tuple[str, ...] = ()
-    """`count` names for new bots."""
+    """Names that new bots may take; `count` of them are enough."""
 
 
 class Endpoints(msgspec.Struct, frozen=True):
@@ -76,7 +81,7 @@ class NetworkAccess(msgspec.Struct, frozen=True):
     """The address for invitations. While the cluster is not open, it is empty if this computer has no network."""
     base_port: int
     awaited: tuple[str, ...]
-    """The voters that the cluster has been waiting for since its start."""
+    """The voters on other machines that the start still waits for; empty once users can log in."""
     successor: dict[str, str] = {}
     """Once another machine has replaced this one: the addresses of its roles (see `ServerList.roles`)."""
 

@@ -1,8 +1,11 @@
-"""The addresses of all roles: `inproc` inside the process, and TCP for other programs (architecture.md §5, §9).
+"""The addresses of all roles: ZeroMQ's `inproc` between the threads of this process, and TCP for other programs
+(docs/design/architecture.md §5, §9).
 
 Every TCP port is an offset from one base port, so that `--base-port` moves the whole cluster: the broker is at 5555 +
-0, and server s2 at 5555 + 45 + 2. The course protocol fixes the first six ports. The *room address* is the one of this
-computer's addresses that people on other machines are told.
+0, and server s2 at 5555 + 45 + 2. The course protocol fixes the first six ports.
+
+A computer may have several IP addresses. The one that invitations show to people on other machines is the *advertised*
+address, also called the *room address* (the address in the classroom's network).
 """
 
 from __future__ import annotations
@@ -24,8 +27,17 @@ from coreto.wire.dialect import Format
 Transport = Literal["inproc", "tcp", "both"]
 
 BROKER, FOREIGN_BACKEND, XSUB, XPUB, REFERENCE_OTHER, REFERENCE, BACKEND, JOURNAL = range(8)
-"""Offsets from the base port. The first six are in the order of the course protocol: ports 5555 to 5560. Port 5561 is
-for Coreto's servers, and port 5562 for the journal of all computers."""
+"""Offsets from the base port. With the default base port, they give these ports:
+
+    5555  BROKER           clients send requests to the broker
+    5556  FOREIGN_BACKEND  external servers get requests from the broker
+    5557  XSUB             servers publish to the proxy
+    5558  XPUB             clients subscribe at the proxy
+    5559  REFERENCE_OTHER  a second port of the reference, with the same service as 5560
+    5560  REFERENCE        the reference
+    5561  BACKEND          Coreto's own servers get requests from the broker
+    5562  JOURNAL          joined servers report their events, and anybody can read the journal
+"""
 VIEWS: dict[Format, int] = {"text": 13, "json": 14, "msgpack": 15}
 """Offsets of the views: ports 5568 and 5569. If port 5558 uses a dialect, the publications in Coreto's own format are
 on port 5570."""
@@ -34,7 +46,7 @@ PAGE = 25
 NATS, NATS_INNER = 30, 35
 """Offsets of the NATS servers: ports 5585 to 5587 for clients, 5590 to 5592 between these servers."""
 FIRST_SERVER = 45
-"""The offset of server n is this + n: ports 5601 and up."""
+"""The server of rank n has the offset `FIRST_SERVER + n`: ports 5601 and up."""
 BASE_PORT = 5555
 SERVERS_MAX = 9
 """Maximum servers on one computer."""
@@ -53,11 +65,12 @@ class Addresses(msgspec.Struct, frozen=True):
     """The address to which the ports are bound. With 0.0.0.0, they are bound on every interface."""
     base_port: int
     advertise: str = ""
-    """The address at which other computers reach this one; if empty, it is found automatically."""
+    """The advertised address that the user has set with `--advertise`; if empty, it is found automatically."""
     preferred: str = ""
-    """The address that invitations show, while this computer has it."""
+    """The address that the automatic search chooses, as long as this computer has it."""
     with_loopback: bool = False
-    """Whether to listen on loopback besides `host`, so that this computer's own clients outlast that address."""
+    """Whether to listen on loopback besides `host`, so that clients on this computer stay connected when the computer
+    loses the address `host`."""
 
     def bind(self, name: str, *offsets: int) -> list[str]:
         """Return the addresses to which the role `name` binds; `offsets` count from the base port."""
@@ -84,7 +97,7 @@ class Addresses(msgspec.Struct, frozen=True):
 
         Only clients in this process can use an `inproc` address.
         """
-        # Only TCP connections reconnect.
+        # Prefer TCP even in this process: an `inproc` connection does not reconnect when the role is restarted.
         return f"inproc://{name}" if self.transport == "inproc" else self.tcp(offset, self.local_host)
 
     @property
@@ -129,9 +142,9 @@ BASE_PORT_STEP = 100
 STEPS_MAX = 10
 """Maximum base ports that `next_base_port` tries."""
 ATTEMPTS = 100
-"""Maximum port ranges that are tried."""
+"""Maximum base ports that `free_base_port` tries."""
 RANDOM_BASE_MIN, RANDOM_BASE_MAX = 10_000, 32_000
-"""Range for base ports: below the ports that systems assign to outgoing connections."""
+"""Range for random base ports: below the ports that systems assign to outgoing connections."""
 
 _random = random.SystemRandom()
 
@@ -164,9 +177,11 @@ def joining_command(command: str, host: str, base_port: int, *flags: str) -> str
 
 
 def claim(port: int, claims: ExitStack) -> bool:
-    """Reserve a port among Coreto's programs on this computer until `claims` is closed; False if another one has it.
+    """Reserve a TCP port number against other Coreto programs on this computer, until `claims` is closed. Return False
+    if one of them has reserved it.
 
-    Programs that start together would all find the same port free. Only one can bind the UDP port of that number.
+    Programs that start together would all find the same TCP port free, because they bind it only later. So each first
+    binds the UDP port with the same number, which only one of them can do.
     """
     try:
         claims.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((LOOPBACK, port))

@@ -30,7 +30,7 @@ DIALECT_VIEW = "view-dialect"
 
 
 def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
-    """Return the roles of a cluster by name, in the order of their start. A replaced machine runs only servers."""
+    """Return the roles of a cluster by name, in the order of their start."""
     assert cluster.data is not None, "the start has chosen a folder"
     folder = DataFolder(cluster.data)
     shared_roles = [] if cluster.successor else [*_shared_roles(cluster, folder), *_view_configs(cluster)]
@@ -103,8 +103,8 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
             return cluster_addresses.tcp(offset, cluster.successor)
         return cluster_addresses.local(name, offset)
 
-    # After a take-over, the servers get their peers' addresses from the reference. Otherwise those of this folder are
-    # given.
+    # Normally each server is given the addresses of the other servers in this folder. If this machine has been
+    # replaced, or has joined by a take-over, its servers ask the reference for their peers instead.
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
     peers = {}
     if not asks_reference:
@@ -118,9 +118,10 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
         proxy_sub=shared_role_address("xpub", cluster.xpub),
         peers=peers,
         key=cluster.key,
-        # With this secret, a server recognises this computer's user as the teacher.
+        # With the owner's secret, a server recognises this computer's user as the teacher.
         owner=cluster.owner if lab is None or lab.is_teachers else None,
         stream=cluster.stream,
+        # The addresses that a server passes on to its clients. In a lab, it gets them in a `Follow` command instead.
         roles={} if lab else {"proxy": cluster_addresses.for_clients("xpub", cluster.xpub)},
     )
     return ServerConfig(

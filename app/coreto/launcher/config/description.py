@@ -1,7 +1,7 @@
-"""What a cluster on one computer should look like (architecture.md §5).
+"""What a cluster on one computer should look like (docs/design/architecture.md §5).
 
-A description never changes. To open the cluster, to move it or to hand it over to another machine, the launcher makes a
-new one, and the supervisor makes the running roles match it.
+A description never changes. When the cluster is opened to other machines, gets a new IP address, or is taken over by
+another machine, the launcher makes a new description, and the supervisor makes the running roles match it.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ class LabMembership(msgspec.Struct, frozen=True):
 
     key: ClusterKey
     follow_command: Follow
-    """What this machine's servers are told about the first machine."""
+    """The command that gives this machine's servers the addresses of the first machine, which may be this one."""
     successor: str = ""
     """The address of the machine that has replaced this one, or an empty string."""
     has_joined: bool = False
-    """Whether this machine took over, so that the cluster's first servers never were here."""
+    """Whether this data folder was created by `--take-over`. The cluster's first voters are then in other folders."""
     is_teachers: bool = True
     """Whether this machine's servers recognise its user as the teacher."""
 
@@ -54,29 +54,31 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     processes: bool = False
     """Whether each role is a process instead of a thread."""
     owner: OwnerSecret | None = None
-    """The secret that servers on loopback share."""
+    """The owner's secret, by which the programs of this user recognise each other on loopback."""
     views: tuple[Format, ...] = ("text",)
     """The formats in which publications are also offered, each on a port of its own."""
     with_foreign: bool = False
     """Whether external servers may also serve clients."""
     settings: Settings = DEFAULTS
     detailed: bool = False
-    """Whether to record messages, in addition to all other events."""
+    """Whether the journal also records each message between the roles."""
     heartbeats: bool = True
-    """Whether these always include the heartbeats, or only for a while after `Supervisor.record_heartbeats`."""
+    """Whether the recorded messages always include heartbeats. If false, they do so only for a while after
+    `Supervisor.record_heartbeats`."""
     log: tuple[str, ...] = ()
-    """Where a new cluster stores its log (see `LogStream.open`); empty if the servers store it on their own disks."""
+    """The value of `--log`: the NATS servers that should store the log (see `LogStream.open`). If empty, an existing
+    log stays where it is, and a new one is stored on the servers' own disks."""
     open_rate: float = CLIENT_RATE
-    """The `client_rate` from the moment that the running cluster is opened to other machines."""
+    """The limit of requests per second for each client that replaces `settings.client_rate` in `opened`."""
     seeds: tuple[str, ...] = ()
-    """Addresses of the lab's servers, when this machine takes over."""
+    """After `--take-over`: the addresses of the lab's live servers, from which this machine finds the others."""
 
     # The start adds these from the data folder.
 
     identities: tuple[BootstrapRecord, ...] = ()
     """The servers in the folder."""
     resting: tuple[str, ...] = ()
-    """The names of those among them that do not run (see `resting_servers`)."""
+    """The names of those that do not run, because their votes went to other machines (see `lab.resting_servers`)."""
     stream: tuple[str, ...] = ()
     """The addresses of the NATS servers that store the log, if there are any."""
     lab: LabMembership | None = None
@@ -84,7 +86,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def cluster_id(self) -> str:
-        """The id that most servers have. `coreto recover` may have moved a single one to another cluster."""
+        """The cluster id of most servers in the folder. One may differ, if `coreto recover` was run on it alone."""
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster_id, _count)] = servers_by_cluster.most_common(1)
         return cluster_id
@@ -114,7 +116,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def xpub(self) -> int:
-        """The proxy's port for subscribers, as an offset from the base port."""
+        """The proxy's port for subscribers, as an offset from the base port. If publications are translated, a view
+        takes the default port, and the proxy moves to another."""
         return ports.VIEWS["msgpack"] if self.is_translated else ports.XPUB
 
     def opened(self, host: str) -> Self:
@@ -126,7 +129,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     def moved(self, host: str) -> Self:
-        """Return this cluster at another address of this machine."""
+        """Return this cluster, with `host` as the address for other machines. If it listened on a single network
+        address, it also listens on `host` instead."""
         has_one_network = self.addresses.is_open and self.addresses.host not in EVERY_INTERFACE
         listen_host = host if has_one_network else self.addresses.host
         return replace(self, addresses=replace(self.addresses, host=listen_host, preferred=host, advertise=""))

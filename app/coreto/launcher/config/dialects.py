@@ -1,8 +1,10 @@
-"""The dialects of the protocol that come with the program, and those in files (see `wire.dialect`).
+"""Finds, checks and combines dialects: those that come with the program, and the user's files. `wire.dialect` applies
+them to messages.
 
 A *dialect* is a TOML file that translates between Coreto's messages and those of a project with other names for
 services, keys or statuses. It has the sections `requests`, `replies` and `publications`, and each has tables of entries
-`from = "to"`.
+`from = "to"`. For example, `entrar = "login"` in `[requests.services]` turns the project's service `entrar` into
+Coreto's `login`.
 """
 
 from __future__ import annotations
@@ -70,7 +72,8 @@ def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
 
 
 def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
-    """Return the words that Coreto's side may have in each table of a dialect, by section and table."""
+    """Return the services, keys and statuses that Coreto's own messages use, by the section and the table of a dialect
+    that translates them."""
     from coreto.wire.schema import ALIASES
 
     envelope_keys = {"service", "data", "timestamp", "clock", "id"}
@@ -78,6 +81,7 @@ def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
     request_keys |= {"level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
     for request_type in get_args(AnyRequest):
         request_keys.update(request_type.__struct_fields__)
+    # The keys of publications are found by encoding an empty one, as a channel message and as a direct message.
     sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
     publication_keys: set[str] = set()
     for direct in (False, True):
@@ -94,7 +98,8 @@ def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
 
 
 def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
-    """Yield each entry that would never translate anything, because Coreto's side of it is no word of Coreto."""
+    """Yield each entry that would never translate anything, because the word that should be Coreto's is one that Coreto
+    does not use."""
     for (section, table_name), coreto_words in _coreto_words().items():
         table = getattr(getattr(dialect, section), table_name)
         for left, right in table.items():

@@ -1,6 +1,7 @@
 """The configuration of each kind of role: all that `role_builder` needs, whoever starts the role.
 
-`coreto up` derives these from its description (see `cluster_roles`), and a role command from its flags.
+`coreto up` derives them from its description (see `cluster_roles`). A command that runs a single role, such as `coreto
+server`, derives one from its flags.
 """
 
 from __future__ import annotations
@@ -24,12 +25,14 @@ from coreto.wire.dialect import Dialect
 class _Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_field="command"):
     name: str
     detailed: bool = False
-    """Whether to record messages, in addition to all other events."""
+    """Whether the journal also records each message that the role sends or receives."""
     heartbeats: bool = True
-    """Whether these always include the heartbeats, or only after `RecordHeartbeats`."""
+    """Whether the recorded messages always include heartbeats, or only for a while after `RecordHeartbeats`."""
 
 
 class _AnsweringConfig(_Config, frozen=True, kw_only=True):
+    """The fields of the roles that answer requests."""
+
     language: str
     """The language of the sentences in replies."""
     settings: Settings = DEFAULTS
@@ -84,7 +87,7 @@ class ViewConfig(_Config, frozen=True, kw_only=True, tag="view"):
 
     @property
     def key(self) -> None:
-        """A view reads only what everybody may read."""
+        """A view needs no cluster key: it subscribes to the proxy as any client can."""
 
 
 class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
@@ -93,7 +96,7 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
     addresses: ServerAddresses
     folder: Path
     genesis: int = 0
-    """The number of servers that found a new cluster together (`--genesis`), or 0."""
+    """How many servers start a new cluster together (`--genesis`); 0 without that flag."""
     has_launcher: bool = False
     """Whether a `coreto up` runs this server, or gets its reports."""
     expects_higher: bool = False
@@ -109,7 +112,8 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
 
     @property
     def votes_by_hand(self) -> bool:
-        """In a class, the teacher decides who votes: a student's laptop must not become a voter by joining."""
+        """Whether only a person may change the voters. This is always so in an open cluster of `coreto up`, because a
+        student's laptop must not become a voter by joining."""
         return self.settings.votes_by_hand or (self.has_launcher and self.key is not None)
 
 
@@ -117,15 +121,15 @@ RoleConfig = ReferenceConfig | BrokerConfig | ProxyConfig | ViewConfig | ServerC
 
 
 def command_of(config: RoleConfig) -> str:
-    """Return the command that runs this kind of role."""
+    """Return the subcommand that runs this kind of role, such as `broker` for `coreto broker`."""
     return str(config.__struct_config__.tag)
 
 
 def commands_between(old: RoleConfig, new: RoleConfig) -> list[ControlRequest] | None:
     """Return the commands that take a running role from one configuration to another, or None if it must be restarted.
 
-    A role can begin to record messages, and a server that listens on every interface can advertise another one. No
-    socket can change its address or its key.
+    Commands can make only two changes: a role can begin to record messages, and a server can advertise another address
+    of its computer. Anything else needs a restart; for example, a socket cannot change its key.
     """
     # Apply to `old` each change that a command can make. If it then still differs from `new`, a restart is needed.
     commands: list[ControlRequest] = []
@@ -142,7 +146,7 @@ def commands_between(old: RoleConfig, new: RoleConfig) -> list[ControlRequest] |
 
 def write_config(config: RoleConfig) -> bytes:
     """Return a configuration as one line of JSON. It contains secrets: never pass it as an argument of a process."""
-    # A path need not be valid Unicode.
+    # Paths are written as the hexadecimal digits of their bytes, because a path need not be valid Unicode.
     return msgspec.json.encode(config, enc_hook=lambda path: os.fsencode(path).hex())
 
 

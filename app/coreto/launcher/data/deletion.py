@@ -1,10 +1,14 @@
 """The one place that deletes users' data: the files of servers and of the reference, keys, and what the prompt saved.
 
-A data folder may also hold the user's own files, at any depth: a student's program may use `data/servers/` too. So no
-folder is deleted as a whole. Only the files that `ownership` proves to be Coreto's are deleted, and then the folders
-that have become empty. A file without proof that has a name which Coreto needs gets a number instead: a `server.db`
-that is damaged beyond recognition becomes `server.1.db`. A backup that the user has made is the user's own. Whether a
-deletion is safe for the cluster is the caller's decision (see `launcher.offline.set_aside`).
+A data folder may also hold the user's own files, at any depth: a student's program may use `data/servers/` too. So:
+
+- No folder is deleted as a whole, except that of a NATS server. Only the files that `ownership` recognises as Coreto's
+  (its *own* files) are deleted, and then the folders that have become empty.
+- If an unrecognised file has a name that Coreto needs, it is renamed with a number. For example, a `server.db` that is
+  damaged beyond recognition becomes `server.1.db`.
+- A backup that the user has made is kept, although Coreto wrote its files.
+
+The caller decides whether a deletion is safe for the cluster (see `launcher.offline.set_aside`).
 
 The functions raise `OSError` if a file cannot be deleted or moved.
 """
@@ -61,12 +65,15 @@ def _ownership_of_files(folder: Path) -> Iterator[bool]:
 
 
 def _is_users_backup(folder: Path) -> bool:
+    """Whether the user has made this backup. `is_own_file` accepts a manifest only in the folders that Coreto creates
+    by itself, such as `before-upgrade-7`."""
     manifest = folder / "backup.json"
     return manifest.is_file() and (folder / "servers").is_dir() and not is_own_file(manifest)
 
 
 def _is_linked_server(link: Path) -> bool:
-    """The folder of a server may be a link to another disk. No other link is followed or deleted."""
+    """Whether a symbolic link stands for the folder of a server, which the user may keep on another disk. It must have
+    a server's name, and lead to Coreto's database, an empty folder or nothing. No other link is followed or deleted."""
     if not SERVER_NAME.fullmatch(link.name):
         return False
     return is_own_file(link / server.FILE_NAME) or not link.exists() or (link.is_dir() and not any(link.iterdir()))
@@ -79,14 +86,15 @@ def delete_file(path: Path) -> None:
 
 
 def vacate(path: Path) -> None:
-    """Free a name that Coreto needs: delete its own file, and give any other a number."""
+    """Free a file name that Coreto needs: delete the file if it is Coreto's, or else rename it with a number."""
     delete_file(path)
     if path.is_file():
         keep_beside(path)
 
 
 def delete_database(path: Path) -> None:
-    """Free the name of a database that is not open, and the names of the files that SQLite keeps beside it."""
+    """Delete a database that is not open, with the files that SQLite keeps beside it. If it is not Coreto's, rename
+    them with a number instead."""
     if path.is_file() and not is_own_database(path):
         _keep_database_beside(path)
         return
@@ -113,7 +121,8 @@ def delete_own_files(folder: Path) -> None:
         database = folder / name
         if database.is_file() and (role_folder.fullmatch(folder.name) or is_own_file(database)):
             delete_database(database)
-    for entry in sorted(folder.iterdir(), key=Path.is_file):  # folders first: a file beside them may be their proof
+    # Folders go first: a NATS server's folder may be recognised only by the file `addresses` beside it.
+    for entry in sorted(folder.iterdir(), key=Path.is_file):
         _delete_if_own(entry)
     _remove_if_empty(folder)
 
@@ -143,7 +152,7 @@ def _remove_if_empty(folder: Path) -> None:
 
 def replace_folder(source: Path, target: Path) -> None:
     """Rename the folder `source` to `target`, and delete Coreto's files in the former `target`. Any other file there
-    keeps its path, or gets a number if `source` has the same."""
+    keeps its path, or gets a number if `source` has a file with the same name."""
     delete_own_files(target)
     if target.exists():
         _move_contents(target, source)

@@ -19,8 +19,17 @@
     teacher.key      the key with which another machine can replace this one (see `core.take_over`)
     lab.json         how this machine served a lab the last time (see `lab_state`)
 
-`start_decision` decides when servers are created (replication.md M0). Folders are created under another name and then
-renamed, so a crash in between leaves an empty folder or the old one.
+A single server (`coreto server`) has `server.db` and `server.lock` directly in its folder.
+
+`start_decision` decides when servers are created (docs/design/replication.md, M0). The servers of a new cluster are
+first built in the *staging* folder, `servers.new/`. To put them in place of old ones, `replace_servers` needs three
+renames:
+
+1. `servers.new` becomes `servers.next`. From here on, the new servers count as complete.
+2. `servers` becomes `servers.old-N`.
+3. `servers.next` becomes `servers`.
+
+A crash before step 1 leaves the old servers in use. After a later crash, the next `take` does the remaining steps.
 """
 
 from __future__ import annotations
@@ -187,8 +196,12 @@ class DataFolder:
             )
 
     def _other_files(self) -> Iterator[Path]:
-        """Yield what Coreto has not put into this folder. Any command may have been the first to write here, so each
-        file is judged by its content. Beside a server of ours, the folders with our names may hold anything."""
+        """Yield the files and folders here that Coreto has not created.
+
+        The lock file may be missing in a folder of Coreto, because commands such as `coreto key` write here too. So
+        each file is judged by its content. But if the folder has a server's database, it is certainly a data folder,
+        and entries with Coreto's names, such as `servers/`, are accepted without a look inside.
+        """
         databases = (self.path / FILE_NAME, *self.path.glob(f"{SERVERS}*/*/{FILE_NAME}"))
         has_server = any(is_own_file(database) and database.stat().st_size for database in databases)
         for entry in sorted(self.path.iterdir()):
@@ -218,7 +231,8 @@ class DataFolder:
         self._lock.release()
 
     def refuse_retired(self, identity: BootstrapRecord) -> None:
-        """Raise `RetiredError` if a server may have texts that were erased."""
+        """Raise `RetiredError` if a server belongs to a cluster that `coreto erase` has replaced, as after somebody has
+        put an old copy back. Its files may still contain the erased texts."""
         if identity.cluster.encode() in self._retired_cluster_ids().split():
             problem = _("The files of {name} are from before `coreto erase`", name=identity.name)
             raise RetiredError(problem, Sentence("server_left_out"))
@@ -263,14 +277,16 @@ class DataFolder:
                 store.store_bootstrap_record(identity)
         replace_folder(staging, self.path / SERVERS)
         for folder in self.server_folders():
-            # Only others' files are left in it, but the next start would take it for a server with a blank disk.
+            # A folder such as `s4` without a database holds only the user's files. Rename it to `s4.1`, or the next
+            # start would take it for a server that has lost its data.
             if not folder.is_symlink() and not (folder / FILE_NAME).exists():
                 numbered = (folder.with_name(f"{folder.name}.{number}") for number in itertools.count(1))
                 move(folder, next(path for path in numbered if not os.path.lexists(path)))
         return identities
 
     def create_identity(self, name: str, rank: int, relative: BootstrapRecord) -> BootstrapRecord:
-        """Create a server in an empty data folder, as a new replica in the cluster of the server `relative`."""
+        """Create the server `name`, whose folder has no data, as a new replica. `relative`: any server of the cluster;
+        the new one copies its cluster id and its first voters."""
         identity = BootstrapRecord(name, secrets.token_hex(16), relative.cluster, relative.initial_config, rank)
         with opened(self.server(name)) as store:
             store.store_bootstrap_record(identity)
@@ -319,8 +335,11 @@ class DataFolder:
         return sorted(copies)
 
     def finish_erasing(self) -> bool:
-        """If the servers come from `coreto erase`, delete all older files, and refuse the old servers from now on.
-        Return whether that was still to do."""
+        """Do the last steps of `coreto erase`, if the marker `servers/erased` shows that they are still due: add the
+        old cluster's id to `retired`, and delete all earlier copies. Return whether the marker was there.
+
+        The marker is deleted last, so the next `take` repeats these steps after a crash.
+        """
         marker = self.path / SERVERS / ERASED
         if not is_own_file(marker):
             return False
@@ -342,10 +361,12 @@ class DataFolder:
         servers = self.path / SERVERS
         staging = self.path / _NEW
         if servers.exists():
-            replace_folder(servers, staging)  # all servers vanish at once, even if the rest is interrupted
+            # Rename the folder before deleting in it, so that all servers vanish in one step. If they were deleted in
+            # place, an interruption would leave some, and the next start would resume the old cluster or refuse.
+            replace_folder(servers, staging)
             delete_own_files(staging)
-            if staging.exists():
-                move(staging, servers)  # the user's own files
+            if staging.exists():  # it still holds files of the user, which go back to their paths
+                move(staging, servers)
         for entry in list(self.path.iterdir()):
             if entry.is_dir() and _is_own_name(entry.name) and entry not in spared_copies:
                 delete_own_files(entry)
@@ -440,7 +461,8 @@ class FolderLock:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._machine_file = path.with_name(path.name + _MACHINE_SUFFIX)
-        """Not in the lock file itself: Windows lets nobody read a locked range."""
+        """Has the name of the machine that holds the lock. It is a separate file, because on Windows other programs
+        cannot read the locked part of a file."""
         self._file: IO[bytes] | None = None
         self._is_signed = False
 
@@ -451,6 +473,7 @@ class FolderLock:
         make_private(self.path)  # any user who can open the file can lock it
         with ExitStack() as stack:
             file = stack.enter_context(self.path.open("ab"))
+            # Try several times: another program's `is_held` takes the lock for an instant.
             for tries_left in reversed(range(TAKE_TRIES)):
                 if try_lock(file):
                     self._file = file
@@ -481,7 +504,8 @@ class FolderLock:
             self._is_signed = False
 
     def sign(self) -> None:
-        """Leave this machine's name beside the lock that we hold. The machines of a lab often share one home."""
+        """Write this machine's name beside the lock that we hold. The machines of a lab often share a home folder over
+        the network; an error message on another machine can then say where the cluster runs."""
         with suppress(OSError):  # the servers report a full disk
             write_whole(self._machine_file, socket.gethostname().encode())
             self._is_signed = True
@@ -507,7 +531,7 @@ def try_lock(file: IO[bytes]) -> bool:
 
             msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
     except OSError as error:
-        # flock(2), _locking on Windows, and _locking under Wine, which sets no error number.
+        # "Already locked" is EWOULDBLOCK from flock(2), EACCES on Windows, and 0 under Wine.
         if error.errno in (errno.EWOULDBLOCK, errno.EACCES, 0):
             return False
         raise OSError(error.errno, _("its disk cannot lock files, as happens with network folders")) from None

@@ -23,7 +23,8 @@ def read_contents(folder: DataFolder) -> FolderContents:
     servers = {path.name: _read_server(path, folder) for path in folder.server_folders()}
     usable = [server for server in servers.values() if isinstance(server, UsableServer)]
     lab_files = [LAB_FILE, TEACHER_KEY_FILE]
-    # `coreto key` makes a join code before the first start. Beside wiped servers, it is all that release 0.2 left.
+    # The cluster key alone is no sign of a lab, because `coreto key` can create it before the first start. Together
+    # with folders of servers, even wiped ones, it is: a lab of release 0.2 has neither of the other two files.
     if servers:
         lab_files.append(KEY_FILE)
     contents = FolderContents(
@@ -46,7 +47,8 @@ def read_single(path: Path) -> FolderContents:
 
 
 def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | None:
-    """Return None if there is no server, or only one whose creation was interrupted."""
+    """Return the server in `path`, or the error that makes it unusable. Return None if there is no server, or its
+    creation was interrupted."""
     file = path / FILE_NAME
     if path.is_symlink() and not path.exists():
         return StoreError(_("{path} is a link to a disk that is not there: connect that disk.", path=path))

@@ -66,7 +66,8 @@ def key_exposure_warning(folder: Path) -> str:
 def own_secret(file: Path) -> OwnerSecret | None:
     """Return the secret that this user's programs share through this file, or None if the file cannot be created.
 
-    In a trusted network there is none either: each container would have a secret of its own.
+    Also return None if the role trusts its network (`--no-key`). Such roles may run in separate containers, where each
+    would create a different secret and refuse the others.
     """
     if is_network_trusted():
         return None
@@ -75,7 +76,7 @@ def own_secret(file: Path) -> OwnerSecret | None:
         make_folder(file.parent)
         if not file.exists():
             write_whole(staging, secrets.token_bytes(SECRET_BYTES))
-            # A link appears with its whole content, and never replaces a file.
+            # A hard link makes the file appear with its whole content. Unlike a rename, it never replaces a file.
             with contextlib.suppress(FileExistsError):  # another program may create it at the same moment
                 os.link(staging, file)
             staging.unlink()
@@ -86,10 +87,10 @@ def own_secret(file: Path) -> OwnerSecret | None:
 
 
 class JoinCode:
-    """The code in `--join`, on its way into a server's folder.
+    """Stores the key that the user gave with `--join` in a server's folder, once that is safe.
 
-    If the folder has another key, the server needs that one to return to its own cluster after a refusal. So it is
-    replaced only when the server has been admitted with the new code.
+    The folder may already have the key of another cluster. If the new cluster refuses the server, it needs that old key
+    to return to its own. So call `keep_if_first` at the start, and `keep` when the server has been admitted.
     """
 
     def __init__(self, folder: Path, key: ClusterKey) -> None:

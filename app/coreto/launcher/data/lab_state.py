@@ -1,4 +1,5 @@
-"""The file in which each machine of a lab remembers the lab's first machine, so that the next start needs no flags."""
+"""Reads and writes `lab.json`, in which each machine of a lab remembers the lab's first machine, so that the next start
+needs no flags (docs/design/take-over.md)."""
 
 from __future__ import annotations
 
@@ -21,12 +22,13 @@ class LabState(msgspec.Struct, frozen=True):
     """The contents of the file."""
 
     first: FirstMachine
+    """The lab's current first machine, which may be this one."""
     listen: str = ""
     """Where `coreto up` listened; empty in the folder of a joined server."""
     is_replaced: bool = False
     """Whether this folder's machine was the first one, until `first` took over."""
     has_joined: bool = False
-    """Whether this folder was made by `--take-over`, so that the cluster's first servers never were in it."""
+    """Whether this folder was created by `--take-over`. The cluster's first voters are then in other folders."""
     is_teachers: bool = True
     """Whether this folder's servers recognise its user as the teacher. False after `--take-over` without the teacher's
     code, because any student with the join code can run that."""
@@ -75,7 +77,8 @@ def write_lab_state(folder: Path, state: LabState) -> None:
 
 
 class LabFile:
-    """Stores the state of a running program, which goes on if that fails."""
+    """Writes `lab.json` for a running program. A failed write is shown to the user instead of raised, so that the
+    program keeps running."""
 
     def __init__(self, folder: Path, notify: Callable[[str], None], stored: LabState | None = None) -> None:
         self._folder = folder
@@ -84,7 +87,8 @@ class LabFile:
         self._has_failed = False
 
     def store(self, state: LabState) -> bool:
-        """Return whether this state is on the disk. Of several failures in a row, the user hears of the first."""
+        """Write the state if it has changed, and return whether it is on the disk now. Of several failures in a row,
+        only the first is shown."""
         try:
             if state != self._stored:
                 write_lab_state(self._folder, state)

@@ -1,4 +1,7 @@
-"""Prepares the servers in a data folder for a start."""
+"""Prepares the servers in a data folder for `coreto up`: carries out the decision of `start_decision`.
+
+It creates a new cluster, or upgrades the files of the existing servers and adds the missing ones. No server runs yet.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,8 @@ class OwnServers(NamedTuple):
 
     identities: tuple[BootstrapRecord, ...]
     elsewhere: tuple[str, ...] = ()
-    """Their names, or some words for all of them if no log here has the names."""
+    """The names of the voters in other folders, for a notice. If no server here has copied the log yet, their names are
+    unknown, and this holds only the text "servers on other machines"."""
 
 
 def prepare_servers(folder: DataFolder, description: ClusterDescription, notify: Callable[[str], None]) -> OwnServers:
@@ -45,7 +49,7 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
             from coreto.launcher.offline.set_aside import fuller_copy_advice_for
 
             raise StartError(f"{reason} {fuller_copy_advice_for(folder)}".rstrip())
-        case TakeOver():
+        case TakeOver():  # only decided with `takes_over`, which `cli.launch.lab_options` handles before the start
             raise AssertionError("`with_remembered_lab` has taken over already")
     if len(identities) > description.servers:
         notify(
@@ -64,6 +68,8 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
 
 
 def _is_local_learner(contents: FolderContents, name: str) -> bool:
+    """Whether a server has no vote in a cluster that is all in this folder, as after `--servers 5` on a folder with
+    three voters."""
     is_one_machine = contents.knows_voters and not contents.voters_elsewhere and not contents.lab
     return is_one_machine and all(voter.name != name for voter in contents.config.voters)
 
@@ -86,6 +92,7 @@ def _learners_notice(names: Sequence[str], voters: Sequence[str]) -> str:
 
 
 def _create_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
+    """Create `count` servers with the log of the folder's restored single server, and then delete that server."""
     from coreto.launcher.offline.locked_folder import change_failed
     from coreto.launcher.offline.new_cluster import populate
 

@@ -1,8 +1,11 @@
-"""Decides whether Coreto has made a file in a data folder (architecture.md §7).
+"""Decides whether a file in a data folder is Coreto's own, so that `deletion` never deletes a user's file
+(docs/design/architecture.md §7).
 
 A name proves nothing: a student's program may keep its own `servers/server.db` or `lab.json`. So the name only selects
-the check, and the content must pass it. Files whose content we do not choose are proven by the file that they belong
-to: SQLite's by their database, and those of NATS by the settings that we wrote for it.
+a check in `_CHECKS`, and the content must pass that check.
+
+Some files are written by SQLite or NATS, so their content says nothing about Coreto. SQLite's extra files count as ours
+if their database does. The files of a NATS server count as ours if its folder has the settings that we wrote.
 
 An empty file with one of our names counts as ours: locks are empty, and so is a file whose creation was interrupted.
 """
@@ -28,15 +31,18 @@ TEXT_BYTES = 4096
 PAGE_BYTES = 512
 """The smallest page of SQLite. A shorter write-ahead log holds nothing."""
 DATABASE_BYTES = 8 * 2**20
-"""Bytes that are searched in a database without our mark in its header. Its first pages hold the server's identity."""
+"""Bytes that are searched for the server's bootstrap record if a database's header lacks our application id. The record
+is in the first pages."""
 
 _MARK = APPLICATION_ID.to_bytes(4, "big")
 _MARK_OFFSET = 68
 """Where SQLite keeps the application id in a database's first page."""
 _LOG_MAGIC = b"\x37\x7f\x06"
+"""The first bytes of a write-ahead log of SQLite."""
 _FIRST_PAGE = re.compile(rb"SQLite format 3\0.{52}" + _MARK, re.DOTALL)
+"""The header of a database with our application id."""
 _WITHOUT_TABLES = re.compile(rb"SQLite format 3\0.{84}\x0d\0\0\0\0", re.DOTALL)
-"""The header, and then the list of tables: a leaf page with no cells."""
+"""The start of a database that has no tables yet: the header, followed by an empty list of tables."""
 _IDENTITY = re.compile(rb"\xa7cluster.{1,40}\xa7genesis", re.DOTALL)
 """Two keys of a `BootstrapRecord` in MessagePack."""
 _DATABASE = re.compile(r"((?:server|reference)\.db)(?:-wal|-shm|-journal)?")
@@ -48,7 +54,7 @@ _SYSTEM_FILES = frozenset(
 
 
 def is_system_file(name: str) -> bool:
-    """Whether systems put this name into any folder, or at the top of any disk."""
+    """Whether an operating system or a file manager creates files with this name by itself, such as `.DS_Store`."""
     return name.casefold() in _SYSTEM_FILES or name.startswith("._")
 
 
@@ -58,7 +64,7 @@ def is_own_file(path: Path) -> bool:
         return False
     if database := _DATABASE.fullmatch(path.name):
         return is_own_database(path.with_name(database[1]))
-    whole_path = path.absolute().as_posix().removesuffix(".new")  # `write_whole` was interrupted
+    whole_path = path.absolute().as_posix().removesuffix(".new")  # an interrupted `write_whole` leaves NAME.new
     for pattern, has_own_content in _CHECKS.items():
         if re.fullmatch(f".*/(?:{pattern})", whole_path, re.DOTALL):
             return path.stat().st_size == 0 or has_own_content(path)

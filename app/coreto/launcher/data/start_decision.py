@@ -1,10 +1,11 @@
-"""Decides what a start does with a data folder (architecture.md §7).
+"""Decides what a start does with a data folder (docs/design/architecture.md §7).
 
 The functions here only compute: from a `FolderContents` and the flags, they return one decision, which the caller
 carries out.
 
-The dangerous decision is to create a cluster. An empty cluster with the key and the ports of a lab takes the place of
-the real one, and turns its servers away. So `coreto up` creates one only in a folder that shows no trace of another.
+The dangerous decision is to create a cluster. An empty cluster with the key and the ports of a lab would take the place
+of the real one, and its broker would refuse the lab's servers. So `coreto up` creates one only in a folder that shows
+no trace of another.
 
     the folder holds                          coreto up             coreto up --take-over
     nothing, or only a join code              CreateCluster         TakeOver
@@ -14,6 +15,9 @@ the real one, and turns its servers away. So `coreto up` creates one only in a f
     only unusable servers, or only a stream   RefuseStart           RefuseStart
     a server of `coreto server`               RefuseStart           RefuseStart
     … that was restored, and never started    CreateFromCopy        RefuseStart
+
+A server is *usable* if its file can be read, *unusable* if not, and *blank* if its folder has no data. The *founders*
+are the voters with which the cluster began.
 """
 
 from __future__ import annotations
@@ -72,8 +76,10 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def relative(self) -> BootstrapRecord:
-        """The identity of one server of the cluster to which most servers here belong. New servers copy the cluster's
-        id and its founders from it. `coreto recover` may have moved a single server to another cluster."""
+        """Any one server of the folder's cluster. New servers copy the cluster id and the founders from it.
+
+        The folder's cluster is that of most servers here: one may differ, if `coreto recover` was run on it alone.
+        """
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster, _count)] = servers_by_cluster.most_common(1)
         return next(identity for identity in self.identities if identity.cluster == cluster)
@@ -86,7 +92,8 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def own_names(self) -> set[str]:
-        """The servers that belong in this folder. The first voters do, even if their folders are lost."""
+        """The servers that belong in this folder: those that have a folder in `servers/`, and the founders that still
+        vote, even if their folders are lost. A folder that `--take-over` created never had the founders."""
         founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
         return voters | {identity.name for identity in self.identities} | {*self.unusable, *self.blank}
@@ -108,13 +115,17 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def knows_voters(self) -> bool:
-        """False in a lab until a server here has copied the log: a new server knows only the first voters."""
+        """Whether `config` can be trusted. In a lab this is false until a server here has copied the log, because a new
+        server knows only the founders."""
         return self.lab is None or any(server.has_log for server in self.usable)
 
     @property
     def may_have_former_voters(self) -> bool:
-        """Whether the lab may have other voters than `config`. If no voter here is usable, `config` is from a server
-        that may have rested since it lost its vote (see `resting_servers`)."""
+        """Whether `config` may be outdated, so that it cannot show that the lab has lost its majority.
+
+        That is so if no server here has a log, or if only servers without a vote are usable here. Such a server may not
+        have run since it lost its vote (see `lab.resting_servers`), and then missed all later changes.
+        """
         if self.lab is None:
             return False
         usable_replicas = {identity.replica for identity in self.identities}
@@ -192,7 +203,8 @@ def decide_up(
     usable_names = {identity.name for identity in contents.identities}
     lost_names = sorted(contents.own_names - usable_names - contents.unusable.keys())
     warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
-    # Voters in other folders may know of later changes. Without them, what is here is all that there is.
+    # A missing majority is a reason to refuse only if data was lost here, or if this folder is the whole cluster.
+    # Otherwise voters in other folders may know of later changes of the voters.
     has_lost_data = bool(lost_names or warnings)
     is_whole_cluster = not contents.voters_elsewhere and not contents.lab
     if (has_lost_data or is_whole_cluster) and not contents.may_have_former_voters and not contents.has_majority:
@@ -262,7 +274,7 @@ def _decide_up_on_single(
     folder = contents.path
     if isinstance(server, StoreError):
         return RefuseStart(server.advising(Sentence("wipe_joined_server", {"folder": str(folder)})))
-    # Nobody else can know a cluster whose only voter has never run, so a new one takes nothing from anybody.
+    # The only voter of this cluster has never run, so no other server belongs to it, and it can safely be replaced.
     if contents.has_restored_copy and not flags.takes_over:
         return RefuseStart(_log_on_disks_message(folder)) if flags.wants_stream else CreateFromCopy()
     return RefuseStart(

@@ -1,8 +1,11 @@
 """The NATS servers that store the log of a cluster in a stream (docs/en/jetstream.md).
 
-Three NATS servers run on this computer, unless the user names others. The addresses contain a password, so the roles
-read the addresses from a file. That file also records where the log is: it changes only after the stream at the new
-addresses has proved to agree with the servers' bookmarks.
+Coreto runs three NATS servers on this computer (its *own* servers), unless the user gives the addresses of others. The
+*location* of the log is either those addresses or `OWN`.
+
+The file `addresses` in the stream's folder records the location for the next start. The user may give a new one with
+`--log`. It is recorded only after the stream there has proved to continue the log that the servers have read, so a
+wrong address does no harm. The addresses contain a password: do not show them without `without_logins`.
 """
 
 from __future__ import annotations
@@ -146,6 +149,7 @@ class LogStream:
         """
         is_new = not self._folder.exists()
         recorded_location = self._read_location()
+        # If the log is in external NATS servers, `--log jetstream` would start own servers that do not have it.
         is_elsewhere = recorded_location not in ((), OWN) and not any(self._folder.glob(STREAM_FOLDERS))
         if tuple(requested_urls) == OWN and is_elsewhere and bookmarks:
             raise NatsError(
@@ -166,6 +170,7 @@ class LogStream:
             raise
 
     def stream(self, cluster: str) -> Stream:
+        """Return an object that reads and writes the stream of a cluster while its servers are stopped."""
         from coreto.roles.nats_offline import RUNNING, STARTING, Stream  # only this needs the NATS client
 
         return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own_servers)
@@ -267,7 +272,8 @@ class LogStream:
         return secrets.token_hex(16)
 
     def _keep_running(self) -> None:
-        """Keep the servers running; they end when this thread does."""
+        """Start and restart the NATS servers. Only this thread does so: on Linux, a server ends when the thread that
+        started it does (see `nats_server._die_with_parent_prefix`)."""
         stream_deadline = time.monotonic() + FIRST_STREAM_TIMEOUT
         while True:
             for name, server in self.servers.items():
@@ -289,7 +295,8 @@ class LogStream:
                 server.start()
 
     def _check_own_servers(self) -> None:
-        """Raise `NatsError` if too few servers are left. A new stream needs all of them."""
+        """Raise `NatsError` if too many servers have failed for good. An existing stream works with two of the three,
+        but creating one needs all."""
         failed_names = [name for name, server in self.servers.items() if server.failure]
         failures_allowed = 1 if any(self._folder.glob(STREAM_FOLDERS)) else 0
         if len(failed_names) > failures_allowed:

@@ -1,7 +1,9 @@
 """One NATS server as a child process: finds the program, keeps it running, and ends one that was left behind.
 
-The process inherits a locked file as its standard error. So the lock is held exactly as long as the process lives,
-even if it has outlived a killed `coreto up`, and a process id is never used after the system has given it to another.
+A NATS server may outlive a killed `coreto up`, and the next start must then end this *orphan*. The stored process id is
+not enough for that, because the system may have given it to another program since. So the server inherits a locked file
+as its standard error. The lock is held exactly as long as the server lives, and `end_orphan` sends a signal only while
+it is held.
 """
 
 from __future__ import annotations
@@ -44,7 +46,8 @@ def find_program() -> str | None:
 
 
 class NatsServer:
-    """A NATS server on this computer. It can be paused, killed and restarted."""
+    """A NATS server on this computer. It is a `ControlledRole`, so the fault injector can pause, kill and restart it
+    like a role. A thread of `LogStream` regularly calls `start_if_needed` and `confirm_mark`."""
 
     def __init__(self, program: str, folder: Path, on_mark: Callable[[str, int], None]) -> None:
         """`folder` has the name of the server, and contains its settings. `on_mark` is called to confirm each `Mark`
@@ -61,7 +64,7 @@ class NatsServer:
         self._started_at = 0.0
         self._failure_count = 0
         self.failure = ""
-        """Why the server stays down, in its own words; empty if it does not."""
+        """The error message of a server that has been given up; otherwise empty."""
 
     def start(self) -> None:
         """Make the next call to `start_if_needed` start the process."""
@@ -80,7 +83,7 @@ class NatsServer:
         with self._lock:
             if not self._should_run or self.is_alive():
                 return True
-            has_failed = self._process is not None and self._process.returncode > 0
+            has_failed = self._process is not None and self._process.returncode > 0  # a signal gives a negative one
             if has_failed and time.monotonic() < self._started_at + FAILURE_SECONDS:
                 self._failure_count += 1
             else:
@@ -96,7 +99,8 @@ class NatsServer:
             return False
 
     def send_command(self, message: bytes) -> None:
-        """Confirm a `Mark` command. Ignore all others, because a NATS server needs none of them."""
+        """Confirm a `Mark`, with which the injector asks whether its earlier commands have taken effect. Ignore all
+        other commands, because a NATS server needs none of them."""
         command = decode_command(message)
         if isinstance(command, Mark):
             with self._lock:

@@ -18,7 +18,8 @@ class StreamTroubles:
         self._by_server: dict[str, StreamTrouble] = {}
 
     def record(self, event: StreamTrouble) -> bool:
-        """Keep a report. Return whether it is news: a problem that no server had, or the end of the last problem."""
+        """Keep a server's report; an empty `reason` means that its problem has ended. Return whether the user should
+        see it: it is a problem that no server had, or the end of the last problem."""
         with self._lock:
             known_reasons = {report.reason for report in self._by_server.values()}
             self._by_server.pop(event.name, None)

@@ -1,10 +1,12 @@
-"""Sends the messages of a lab's first machine to the servers. `core.take_over` decides what they mean.
+"""Sends the messages with which a lab's first machine finds out and changes which machine the servers follow.
 
-In a *survey*, the first machine asks each server which first machine that server follows. With a *call*, it tells a
-server to follow this one.
+A server *follows* the first machine whose broker, proxy and reference it uses. `core.take_over` decides what to send,
+and docs/design/take-over.md has the rules. There are two messages:
 
-A question needs the cluster's `key`, which every server has. A call also needs the `teacher`'s key, so that a student's
-machine cannot redirect the servers.
+- A *question* asks a server which first machine it follows; asking all servers is a *survey*. It needs the cluster's
+  `key`, which every server has.
+- A *call* tells a server to follow a certain machine. It also needs the `teacher`'s key, so that a student's machine
+  cannot redirect the servers.
 """
 
 from __future__ import annotations
@@ -62,6 +64,7 @@ def _exchange(
     context: Context, address: str, message: bytes, key: ClusterKey, teacher: ClusterKey | None = None
 ) -> bytes:
     """Return the reply from a server's port for peers; it is empty if none arrives."""
+    # The prefix of the routing id marks a connection that uses the teacher's key.
     connection_name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
     try:
         peer_address = inner_address(address, key)
@@ -86,7 +89,8 @@ class _Server(NamedTuple):
     address: str
 
     def name_in_survey(self, voters: Mapping[str, str]) -> str:
-        """Any server may claim a voter's name. Its answer counts as the voter's only at the voter's address."""
+        """Return the key of this server's answer in a survey. Any server can claim a voter's name. If it is not at that
+        voter's address, it gets another key, so that its answer does not count as the voter's."""
         has_name_of_other_voter = voters.get(self.name, self.address) != self.address
         return f"{self.name} at {self.address}" if has_name_of_other_voter else self.name
 
@@ -100,8 +104,8 @@ class LabServerCaller:
         self._teacher = teacher
         self._directory = Directory()
         self._known_names: dict[str, str] = {}
-        """The name at each address that has answered, the latest last. The coordinator forgets a learner that has lost
-        us."""
+        """The name of each server that has answered, by address, the most recent last. They are remembered because the
+        coordinator forgets a learner that has lost contact, and such a server must still be called."""
         self._surveyed_addresses: dict[str, str] = {}
         """The addresses of the latest survey, by name."""
         self.is_stopped = False
@@ -118,7 +122,8 @@ class LabServerCaller:
         return Survey(ask_whom_they_follow(self._context, self._key, self._surveyed_addresses), voters)
 
     def _remember_live_servers(self, addresses: Sequence[str]) -> None:
-        """Move the servers that these addresses lead to, to the end of `_known_names`, and drop the oldest."""
+        """Find the live servers through these addresses, and put them at the end of `_known_names`. Keep only the last
+        `JOINED_MAX`."""
         live = {server.address: server.name for server in self._directory.ask_servers(self._context, addresses)}
         silent = [(address, name) for address, name in self._known_names.items() if address not in live]
         self._known_names = dict([*silent, *live.items()][-JOINED_MAX:])
@@ -140,7 +145,8 @@ class LabServerCaller:
             list(pool.map(call_one, calls))
 
     def _ask_voters(self, own_addresses: Sequence[str]) -> dict[str, str]:
-        """Return the voters' addresses by name. Only our own servers are trusted to know them."""
+        """Return the voters' addresses by name. Only this machine's own servers are asked, because a student's server
+        could lie (take-over.md, T4)."""
         for address in listening(own_addresses):
             with suppress(ClientError):
                 status = ask_direct(self._context, address, "status", timeout_ms=SERVER_TIMEOUT_MS, entrances=True).data

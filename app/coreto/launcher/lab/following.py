@@ -1,7 +1,9 @@
 """Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`).
 
 The server learns which machine is the first in two ways: by a *greeting* from the machine to which it has connected, or
-by a *call* from a machine that has taken over. `FirstMachineFollower` decides whether to believe them.
+by a *call* from a machine that has taken over. The state machine `FirstMachineFollower` decides whether to believe
+them. This driver stores the result in `lab.json`, and turns it into a `Follow` command, which makes the server use that
+machine's broker, proxy and reference.
 """
 
 from __future__ import annotations
@@ -24,8 +26,8 @@ class FollowerDriver:
     def __init__(
         self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
     ) -> None:
-        """`own_rate`: the server's `--client-rate`. `on_change` is called when `follow_command` or `host` may have
-        changed."""
+        """`own_rate`: the server's `--client-rate`; with None, it uses the first machine's. `on_change` is called when
+        `follow_command` or `host` may have changed."""
         self._file = file
         self._follower = follower
         self._own_rate = own_rate
@@ -45,7 +47,8 @@ class FollowerDriver:
         return self._follower.first.teacher.encode() if self._follower.first else b""
 
     def follow_command(self) -> Follow | None:
-        """Return what the server must be told, now and after each restart."""
+        """Return the command to send to the server, now and after each restart; None while no first machine is
+        known."""
         first_machine = self._follower.first
         if first_machine is None:
             return None
@@ -57,14 +60,15 @@ class FollowerDriver:
         self._handle(lambda follower: follower.on_greeting(first))
 
     def on_call(self, message: bytes) -> bytes:
-        """Handle a message from a connection with the teacher's key. The reply only ends the caller's wait."""
+        """Handle a message from a connection with the teacher's key. Return an empty reply, which only ends the
+        caller's wait."""
         if isinstance(caller := decode_command(message), FirstMachine):
             self._handle(lambda follower: follower.on_call(caller, time.monotonic()))
         return b""
 
     def _handle(self, transition: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
         """Try a transition on a copy of the follower, and keep the copy once its state is stored. If it cannot be
-        stored, the message counts as lost (T2), and the first machine calls again."""
+        stored, the message counts as lost, and the first machine calls again (docs/design/take-over.md, T2)."""
         with self._lock:
             follower = copy.copy(self._follower)
             for effect in transition(follower):

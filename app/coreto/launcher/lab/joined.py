@@ -1,12 +1,13 @@
-"""Collects the events of all computers in one journal, and serves the journal on a port of `coreto up`.
+"""The journal's port of `coreto up`: receives the events of joined servers, and answers requests for the journal.
 
-A joined server reports its events, and applies the faults that are injected here (see `launcher.lab.reporting`). So the
-journal and the injector treat it like a role of this process. Only programs with the cluster key can report. A cluster
-on loopback may have no key. Then only programs of the same user can report. Anybody who can reach the port can read the
-journal and the active faults.
+A joined server reports its events here, and gets the injected faults on the same connection; `launcher.lab.reporting`
+is its side. So the journal and the injector can treat it like a role of this process.
 
 A *report* is a numbered batch of a server's events. The server repeats it until it is confirmed, and also reports when
-it has no events, as a sign of life.
+it has no events, as a sign of life. An *incarnation* is a random id for one run of its program.
+
+Only programs with the cluster key can report. If the cluster has no key, because it is only on loopback, only programs
+of the same user can. Anybody who can reach the port can read the journal and the active faults.
 """
 
 from __future__ import annotations
@@ -50,6 +51,7 @@ REQUESTS_MAX = 200
 PAUSE_FACTOR = 3.0
 """The pause after a reply is this many times as long as the work for the reply."""
 DRAIN_MAX = 64
+"""Maximum messages that are read from one socket in one turn."""
 
 
 class ReportListener(Protocol):
@@ -149,7 +151,8 @@ class JoinedServers(Worker):
         self._listener = listener
         self._contacts: dict[str, _ReportingServer] = {}
         self._last_report_numbers: OrderedDict[str, int] = OrderedDict()
-        """The number of the latest report of each run. A server may repeat a report much later."""
+        """The number of the latest report, by incarnation. It is kept after a server has left, because the server may
+        come back and repeat a report whose confirmation was lost."""
         self._public_socket: Socket | None = None
         """The port for programs without the key, or None if the cluster has no key."""
         self._rate_limit: RateLimit[None] = RateLimit(REQUESTS_RATE)
@@ -193,7 +196,8 @@ class JoinedServers(Worker):
                 self._forget(name)
 
     def on_message(self, message: bytes) -> None:
-        """Forward a command to a joined server. `message` begins with the name of that server."""
+        """Forward a command from a `JoinedServerHandle` to its server. `message` is the server's name, a newline and
+        the command."""
         name, _newline, command = message.partition(b"\n")
         contact = self._contacts.get(name.decode())
         if contact is not None:
@@ -204,7 +208,7 @@ class JoinedServers(Worker):
             report = msgspec.json.decode(payload, type=EventBatch)
         except MALFORMED:
             return
-        # Without a key, the name of the connection must prove that the program belongs to the same user.
+        # Without a key, the routing id of the connection must prove that the program has the owner's secret.
         if self._owner is not None and not self._owner.is_valid_peer_id(connection, self._addresses):
             return
         contact = self._find_or_add_contact(report, connection)
@@ -229,7 +233,7 @@ class JoinedServers(Worker):
     def _find_or_add_contact(self, report: EventBatch, connection: bytes) -> _ReportingServer | None:
         """Return what we know about the server that sent a report, or None if the report is refused."""
         known_contact = self._contacts.get(report.name)
-        if known_contact is not None:
+        if known_contact is not None:  # a second program with the same name is refused until the first has left
             return known_contact if known_contact.incarnation == report.incarnation else None
         if report.name in self._reserved_names or len(self._contacts) >= JOINED_MAX:
             return None
@@ -240,7 +244,7 @@ class JoinedServers(Worker):
 
     def _on_line(self, server: JoinedServerHandle, line: bytes) -> None:
         match read_line(line):
-            case Event(lane=lane) as event if lane == server.name:
+            case Event(lane=lane) as event if lane == server.name:  # a server may report only its own events
                 self._listener.on_event(event)
             case ChildMarked(number):
                 self._listener.on_mark(server.name, number)

@@ -1,5 +1,11 @@
-"""What `coreto up` needs once other machines can reach it: its keys, and the driver of its `Claimant` (see
-`core.take_over`).
+"""What `coreto up` needs once other machines can reach it: its keys, and the driver of its `Claimant`.
+
+The `Claimant` (see `core.take_over`) is the state machine with which this machine claims to be the lab's first machine.
+It works in *rounds*, of these steps (docs/design/take-over.md):
+
+1. A *survey* asks every server which first machine it follows.
+2. If another machine has taken over, this one steps down. Any change is stored in `lab.json`.
+3. A *call* tells each server that follows an outdated first machine to follow the current one.
 """
 
 from __future__ import annotations
@@ -34,8 +40,8 @@ class ClaimantDriver:
         self._on_survey = on_survey
         self._key = own_key(folder)
         teacher_key = own_key(folder, TEACHER_KEY_FILE)
+        # For a folder that has never served a lab: no take-over yet (generation 1), and no address until `describe`.
         initial_state = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
-        """For a folder that has never served a lab: generation 1, and no address until `describe` gives one."""
         stored_state = read_lab_state(folder, cluster)
         self._file = LabFile(folder, notify, stored_state)
         self._state = stored_state or initial_state
@@ -56,6 +62,7 @@ class ClaimantDriver:
 
     @property
     def membership(self) -> LabMembership:
+        """This machine's part in the lab now, for the description of the cluster."""
         state = self._state
         first = state.first
         follow_command = Follow("", roles_at(first.host, first.base_port), first.client_rate, first)
@@ -64,7 +71,8 @@ class ClaimantDriver:
         return LabMembership(self._key, follow_command, successor, state.has_joined, is_teachers)
 
     def describe(self, addresses: Addresses, client_rate: float) -> None:
-        """Remember where this machine listens, and tell the servers soon."""
+        """Store this machine's address and rate limit. If they have changed, the next round sends them to the
+        servers."""
         self._state = replace(self._state, listen=addresses.host)
         self._carry_out_effects(
             self._claimant.on_address(addresses.advertised_host, addresses.base_port, float(client_rate))
@@ -96,8 +104,11 @@ class ClaimantDriver:
         self._gatekeeper.stop()
 
     def _carry_out_effects(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
-        """Store the new state, and then send the calls. `StepDown` needs nothing here: the supervisor carries it out
-        when it gets the new `membership`. That is safe even if it cannot be stored."""
+        """Store the new state, and only then send the calls (take-over.md, T6).
+
+        `StepDown` needs nothing here: the supervisor stops the roles when it gets the new `membership`. Unlike a call,
+        stepping down is safe even if the state cannot be stored.
+        """
         for effect in effects:
             if isinstance(effect, StoreFirstMachine):
                 self._state = replace(self._state, first=effect.first, is_replaced=effect.is_replaced)

@@ -3,8 +3,9 @@ servers of a lab.
 
 - `JoinedServers` is the journal's port, at which joined servers report their events. It exists unless the cluster has
   no TCP ports, or this machine has a successor.
-- The *claimant* (`ClaimantDriver`) exists only in a lab. It *calls* the servers to follow this machine, and finds out
-  if another has taken over.
+- The *claimant* (`ClaimantDriver`) exists only in a lab. It regularly asks the servers which machine they treat as the
+  first one. So it finds out if another machine has taken over. Otherwise it *calls* the servers: it tells them to use
+  this machine's broker, proxy and reference.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ class _JournalBinding(NamedTuple):
 
 
 class OtherMachines:
-    """Follows the description, as the supervisor does: `prepare` comes before the roles change, and `follow` after."""
+    """Starts and stops the journal's port and the claimant to match the description. For each new description, call
+    `prepare` before the supervisor changes the roles, and `follow` after that."""
 
     def __init__(
         self,
@@ -73,8 +75,8 @@ class OtherMachines:
         """Whether the journal's thread has failed, and has not been restarted yet."""
 
     def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Return the description with this machine's part in the lab, if it is open. Raise `ExplainedError` if the keys
-        or the journal's port cannot be used."""
+        """Load the keys if the cluster is open, and bind the journal's port anew if its address or key has changed.
+        Return the description with `lab` filled in. Raise `ExplainedError` if the keys or the port cannot be used."""
         cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
         has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
         binding = _JournalBinding(cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
@@ -107,7 +109,8 @@ class OtherMachines:
             self._events.ready.set()
 
     def check_take_over(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Return the description that fits what the calls have found out: another machine may have taken over."""
+        """Let the claimant do its next step, and return the description with its latest `membership`. That has a
+        successor if another machine has taken over."""
         if self._claimant is None or cluster.lab is None:
             return cluster
         own_addresses = list(endpoints(cluster).servers.values())
@@ -116,7 +119,7 @@ class OtherMachines:
         return replace(cluster, lab=self._claimant.membership)
 
     def retry_journal(self) -> None:
-        """Repeat a restart of the journal's thread that has failed. Call this regularly."""
+        """If the journal's thread has crashed and could not be restarted, try again. Call this regularly."""
         if not self._is_journal_down:
             return
         cluster = self._supervisor.description
@@ -169,9 +172,9 @@ class OtherMachines:
             self._on_failure(failure)
 
     def _restart_journal(self) -> None:
-        """The joined servers come back with their next reports."""
+        """Start a new thread for the journal's port. The joined servers register again with their next reports."""
         self._close_journal()
-        self._is_journal_down = True
+        self._is_journal_down = True  # stays true if `prepare` raises, so that `retry_journal` tries again
         self.prepare(self._supervisor.description)
 
     def _close_journal(self) -> None:

@@ -1,4 +1,8 @@
-"""Decides at which address other machines reach a cluster: the user's choice, or the one that the computer has now."""
+"""Decides at which IP address other machines reach a cluster.
+
+The address changes when the user chooses another for invitations (/invite), or when the computer gets a new one.
+`poll`, `choose` and `open` do not change the roles: they return a new description, which `Cluster` then applies.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, is_address, own_ad
 
 
 class OwnNetwork:
-    """Watches this computer, and turns an invitation or a new address into the next description."""
+    """Keeps the address for invitations, and a `HostMonitor` that watches this computer."""
 
     def __init__(self, addresses: Addresses, folder: Path, record_event: Sink) -> None:
         self._addresses = addresses
@@ -26,7 +30,7 @@ class OwnNetwork:
         self._monitor = self._new_monitor()
 
     def follow(self, addresses: Addresses) -> None:
-        """From now on, the cluster has these addresses."""
+        """Record the addresses that the roles use now, and watch those from now on."""
         if addresses != self._addresses:
             self._addresses = addresses
             self._monitor = self._new_monitor()
@@ -38,6 +42,7 @@ class OwnNetwork:
 
     @property
     def warnings(self) -> tuple[Event, ...]:
+        """The current problems of this computer: a lost address, or a nearly full disk."""
         return tuple(self._monitor.warnings.values())
 
     def poll(self, cluster: ClusterDescription, now: float) -> ClusterDescription:
@@ -61,7 +66,11 @@ class OwnNetwork:
         return cluster.moved(request.host)
 
     def open(self, cluster: ClusterDescription, joined: Collection[str]) -> ClusterDescription:
-        """Return the description that lets other machines in, or raise `RequestRefusedError`."""
+        """Return the description that lets other machines in, or raise `RequestRefusedError`.
+
+        An open cluster needs its key from every server. External servers do not have it, and neither do the servers in
+        `joined`, which joined while the cluster was on loopback.
+        """
         if cluster.addresses.is_open:
             return cluster
         if cluster.with_foreign:
@@ -77,16 +86,17 @@ class OwnNetwork:
 
     @cached_property
     def _room_address(self) -> RoomAddress:
-        """Made at the first invitation: a cluster that stays on one computer never lists its addresses."""
+        """Tracks this computer's address in the classroom's network. It is created at its first use, so that a cluster
+        that stays on loopback never has to list the network interfaces."""
         return self._addresses.room_address()
 
     def _new_monitor(self) -> HostMonitor:
         addresses = self._addresses
         listens_everywhere = addresses.host in EVERY_INTERFACE
-        # A name or an address that the user has given to others is not checked.
+        # Only an IP address of this computer can be watched: not a host name, and not the value of --advertise.
         is_watched = (
             addresses.is_open and not addresses.advertise and (listens_everywhere or is_address(addresses.host))
         )
-        if not is_watched:
+        if not is_watched:  # with loopback, the monitor watches only the clock and the disk
             return HostMonitor("cluster", self._folder, LOOPBACK, follows=True)
         return HostMonitor("cluster", self._folder, addresses.advertised_host, follows=True, address=self._room_address)

@@ -1,10 +1,14 @@
 """Reports the events of a joined server to `coreto up`, and applies the faults that are injected there.
 
-`coreto up` collects the events of all computers (see `launcher.lab.joined`). A report is repeated until it is
-confirmed, so its events are not lost while the network is down. If none is confirmed for `ALONE_SECONDS`, the server
-ends its injected faults, because nobody could end them from the other computer. If the network or `coreto up` is slow,
-the server reports fewer messages, but does not become slower itself. Each confirmation has the other computer's time,
-so the server converts the times of its events to that clock (Cristian's algorithm).
+This is the server's side; `launcher.lab.joined` is that of `coreto up`.
+
+- A *report* is a numbered batch of *lines*: events, and confirmations of the injector's marks. One report is in flight
+  at a time. It is repeated until it is confirmed, so its events are not lost while the network is down.
+- If none is confirmed for `ALONE_SECONDS`, the server is *alone*. It ends its injected faults, because nobody could end
+  them from the other computer.
+- If the network or `coreto up` is slow, events about messages are dropped; the server itself never waits.
+- Each confirmation has the other computer's time, so the server converts the times of its events to that clock
+  (Cristian's algorithm).
 """
 
 from __future__ import annotations
@@ -50,6 +54,7 @@ MESSAGES_PER_REPORT = 300
 READINGS_MAX = 60
 """Maximum readings of the other clock that are compared."""
 DRAIN_MAX = 64
+"""Maximum messages that are read in one turn."""
 INCARNATION_BYTES = 4
 _WAKE = b""
 """The command that wakes the thread; any other is the address of a new first machine."""
@@ -62,10 +67,11 @@ class EventBatch(msgspec.Struct, frozen=True):
 
     name: str
     incarnation: str = msgspec.field(name="life")
-    """Identifies the program that runs the server."""
+    """A random id for this run of the program. It stays the same when the server inside is killed and restarted."""
     number: int
     """Counts the reports of this run; a repeated report has the same number."""
     is_running: bool = False
+    """False while the server is killed or stopped, and its program waits for `START`."""
     lines: list[msgspec.Raw] = []
     ends: bool = False
     """Whether this is the last report before the program exits."""
@@ -99,7 +105,8 @@ class Reporting(Worker):
         self._is_idle = False
         """Whether the thread sleeps because there is nothing to report."""
         self._report = EventBatch(name, self._incarnation, 0)
-        """The latest report. The first one only requests the time."""
+        """The latest report. The first one has no events, because their times cannot be converted before a confirmation
+        has brought the other computer's time."""
         self._is_confirmed = False
         self._sent_at = float("-inf")
         self._confirmed_at = self._last_turn_at = time.monotonic()
@@ -152,7 +159,7 @@ class Reporting(Worker):
         )
 
     def on_message(self, message: bytes) -> None:
-        """Report to the computer with this address from now on."""
+        """After a take-over, `message` is the address of the new first machine: report to that one from now on."""
         if message == _WAKE:
             return
         self._address = with_host(self._address, message.decode())
@@ -163,7 +170,8 @@ class Reporting(Worker):
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next report is due."""
-        self._is_idle = self._is_confirmed  # set first: another thread may add a line during the check below
+        # Set this before looking at the lines. A line that another thread adds after the look then wakes this thread.
+        self._is_idle = self._is_confirmed
         if self._is_confirmed and (self._lines or self.is_running != self._report.is_running):
             self._is_idle = False
             return self._sent_at + REPORT_SECONDS
@@ -171,7 +179,9 @@ class Reporting(Worker):
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Carry out commands, and send a report if one is due."""
-        if now > self._last_turn_at + SUSPENDED_SECONDS:  # the silence was this program's own
+        # If this program was suspended, the missing confirmations say nothing about `coreto up`. Give it half of
+        # `ALONE_SECONDS` to answer.
+        if now > self._last_turn_at + SUSPENDED_SECONDS:
             self._confirmed_at = max(self._confirmed_at, now - ALONE_SECONDS / 2)
         self._last_turn_at = now
         for frames in self.receive(self._socket, DRAIN_MAX):
@@ -232,6 +242,7 @@ class Reporting(Worker):
         return encoded_lines
 
     def _end_faults(self) -> None:
+        """End a pause, all network faults, a slow disk and a clock drift."""
         self._on_command(RESUME)
         for command in (PutFaults(()), SlowDisk(self._server_name, 0.0), Drift(self._server_name, 0.0)):
             self._on_command(encode_command(command))

@@ -1,9 +1,10 @@
 """Decides which servers of a lab's first machine do not run, because their votes went to other machines
-(architecture.md §5).
+(docs/design/architecture.md §5).
 
-Such a server *rests*. As a learner beside another server of the same folder it would add no safety, and the class would
-count five servers on three machines. No server relies on a resting one, because the servers of a lab find each other
-through the reference. A resting server keeps its files, and `/restart` or `/promote` starts it again.
+Such a server *rests*. If it ran on as a learner, it would add no safety, because another server on the same machine has
+the same log. And it would confuse the class, which would see five servers on three machines. No server relies on a
+resting one, because the servers of a lab find each other through the reference. A resting server keeps its files, and
+`/restart` or `/promote` starts it again.
 
 For example, the first machine begins with s1, s2 and s3. The teacher promotes s4 and s5 on other machines, and removes
 s2 and s3 from the voters. Then s2 and s3 rest.
@@ -34,7 +35,8 @@ STATUS_TIMEOUT_MS = 250
 def resting_among(own_names: Sequence[str], founders: Collection[str], voters: Collection[str]) -> set[str]:
     """Return the servers of `own_names` that rest. `founders`: the cluster's first voters.
 
-    If all would rest, the first one runs, because phones and the teacher's prompt use only this machine's servers.
+    A founder rests if it has lost its vote, and some voter is on another machine. If all would rest, the first one
+    runs, because phones and the teacher's prompt use only this machine's servers.
     """
     if set(voters) <= set(own_names):
         return set()
@@ -43,10 +45,11 @@ def resting_among(own_names: Sequence[str], founders: Collection[str], voters: C
 
 
 def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
-    """Return the voters that all these servers have committed, or an empty set.
+    """Return the voters, if all these servers have a coordinator, have committed their whole log, and name the same
+    voters. Otherwise return an empty set.
 
-    A server that is still copying the log reports former voters, and a coordinator that removes itself must run until
-    another one is elected.
+    Nothing may be stopped before that. A server that is still copying the log reports former voters, and a coordinator
+    that removes itself must run until another one is elected.
     """
     voter_sets: set[frozenset[str]] = set()
     for status in statuses:
@@ -56,7 +59,8 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
 
 
 class RestingServers:
-    """Follows the voters, and returns the description that fits them."""
+    """Finds out who the voters are, and returns the description whose `resting` fits them. At the start, `read` takes
+    the voters from the files; later, `poll` asks the running servers."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -76,15 +80,15 @@ class RestingServers:
         self._had_voters_elsewhere = contents.needs_other_machines
         latest_config_first = sorted(contents.usable, key=lambda server: -server.config_index)
         own_names = [server.bootstrap_record.name for server in latest_config_first]
-        blank_names = {
-            server.bootstrap_record.name for server in contents.usable if not server.has_log
-        }  # these first copy the log
+        # A server without a log must run, so that it can copy the log.
+        blank_names = {server.bootstrap_record.name for server in contents.usable if not server.has_log}
         return _with_resting_servers(cluster, own_names, [voter.name for voter in contents.config.voters], blank_names)
 
     def on_event(self, event: Event) -> None:
-        """May be called from any thread."""
+        """Note a change of the voters. May be called from any thread."""
         if isinstance(event, MembersChanged):
-            # A server may be promoted and removed again between two polls.
+            # A woken server that loses its vote may rest again. `poll` could miss that: the server may be promoted and
+            # removed between two polls.
             former_voters = self._proposed_voters
             self._proposed_voters = frozenset(event.voters)
             self._woken_names.difference_update(former_voters - self._proposed_voters)

@@ -1,7 +1,8 @@
 """Prepares a data folder, so that `coreto up` on it replaces the first machine of a running lab.
 
-The servers follow the first machine with the highest *generation*, a number that each take-over raises. They do so by
-themselves only if it has the teacher's key; otherwise people must restart them. docs/design/take-over.md has the rules.
+Each first machine has a *generation*, a number that each take-over raises. The servers use the broker of the machine
+with the highest generation. They switch to it by themselves only if that machine has the teacher's key; otherwise
+people must restart them with its address. docs/design/take-over.md has the rules.
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ class TakeOverResult(NamedTuple):
     servers_follow: bool
     """Whether the servers will follow by themselves."""
     warning: str
-    """Empty unless the take-over has gathered too many votes on this machine."""
+    """Empty unless this machine now has so many voters that the others are no majority."""
 
 
 def take_over(
     context: Context, folder: DataFolder, host: str, base_port: int, key: ClusterKey, teacher: ClusterKey | None
 ) -> TakeOverResult:
-    """Store the keys, the next generation and a new learner in a locked folder.
+    """Store the keys and the next generation in a locked folder, and create a learner there if it has no usable server.
 
     `host`: any machine with a server. `teacher`: the key that the user has given; without it, the folder's own is
     tried. If this raises `ExplainedError`, the folder is unchanged.
@@ -94,8 +95,10 @@ def take_over(
 def gathered_votes_warning(
     voters: Mapping[str, str], folder_names: Collection[str], is_own_host: Callable[[str], bool]
 ) -> str:
-    """Return a warning if the voters in the data folder join other voters on this machine, so that the rest are no
-    majority. That happens when machines share a home, and so the folder of the lost machine.
+    """Return a warning if the take-over leaves at least half of the voters on this machine, or else an empty string.
+
+    That can happen if the machines share a home folder over the network. This machine then takes over with the lost
+    machine's data folder, and runs the voters in it besides the joined voter that it already had.
 
     `voters`: their addresses, by name. `folder_names`: the servers in the data folder.
     """
@@ -114,6 +117,8 @@ def gathered_votes_warning(
 
 
 def _ask_members(context: Context, live_servers: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:
+    """Ask the coordinator for the cluster id and the first voters. The request needs the key, so it also checks the
+    join code."""
     coordinator = next((server for server in live_servers if server.coordinator), None)
     if coordinator is None:
         raise ExplainedError(
@@ -146,7 +151,8 @@ def _next_first_machine(
         return first_machine, teacher
     if given_key is not None:
         raise ExplainedError(_("No server accepts the code in --teacher: use the one that /invite teacher showed."))
-    return next_without_key(survey, own_claim, new_tie_break()), None  # the lab may have had another key since ours
+    # A teacher's key from the folder that the servers reject is no error: the lab may have got a new key since.
+    return next_without_key(survey, own_claim, new_tie_break()), None
 
 
 def _add_learner(

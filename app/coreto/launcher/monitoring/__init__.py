@@ -1,1 +1,1 @@
-"""Watches a running cluster and its computer, and words the news for the user."""
+"""Watches a running cluster and its computer, and writes the notices for the user."""

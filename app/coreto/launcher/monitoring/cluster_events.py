@@ -1,4 +1,8 @@
-"""Collects the events of a running cluster: keeps the latest ones, tells the user the news, and passes them on."""
+"""Collects the events of all roles of a running cluster.
+
+Each event is kept in a ring of the latest events, and passed on to a sink, such as a journal file. If the user should
+know about it, a notice is shown too (see `notices`), unless the event is outdated or repeats an earlier one.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from coreto.launcher.monitoring.notices import first_machine_notice
 from coreto.net.open_file_limit import files_max
 
 NEWS_SECONDS = 3.0
-"""After this long, the report of a missing voter may be outdated."""
+"""A `VoterMissing` that is older than this gets no notice, because the voter may be back."""
 
 
 class ClusterEvents:
@@ -30,6 +34,7 @@ class ClusterEvents:
         self.note = Recorder("cluster", self.record).note
         """Records an event of the launcher itself."""
         self.troubles = StreamTroubles()
+        """The servers' current problems with the NATS stream."""
         self.ready = threading.Event()
         """Set once users can log in."""
         self._last_refused = ("", "")
@@ -43,7 +48,8 @@ class ClusterEvents:
         is_news = True
         if isinstance(event, StreamTrouble):
             is_news = self.troubles.record(event)
-        if isinstance(event, ClusterRefused) and event.role != "server":  # the broker and the reference may both say it
+        # The broker and the reference may both refuse the same server; show that once.
+        if isinstance(event, ClusterRefused) and event.role != "server":
             refused_server = (event.sender, event.other)
             is_news = refused_server != self._last_refused
             self._last_refused = refused_server

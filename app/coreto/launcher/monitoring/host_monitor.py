@@ -21,7 +21,8 @@ DISK_FULL_BYTES = 100 * 1024 * 1024
 """With less free space than this, in bytes, the disk counts as full."""
 DISK_LOW_BYTES = 1024 * 1024 * 1024
 DISK_MARGIN = 1.1
-"""The free space must exceed a limit by this factor to count as above it."""
+"""To leave the state `full` or `low`, the free space must exceed the limit by this factor. Otherwise a disk near a
+limit would be reported again and again."""
 
 
 class HostMonitor:
@@ -37,8 +38,9 @@ class HostMonitor:
         find_free: Callable[[Path], int] = lambda folder: shutil.disk_usage(folder).free,
         address: RoomAddress | None = None,
     ) -> None:
-        """`host`: the address at which other computers reach this one. `follows`: whether the roles can use a new
-        address. `address` finds the next one, and begins with `host` by default."""
+        """`role`: the role in the events. `folder`: a folder on the disk to watch, or None. `host`: the address at
+        which other computers reach this one; loopback is not watched. `follows`: whether the roles move to a new
+        address by themselves. `address` finds the current address; by default it begins with `host`."""
         self._role = role
         self._folder = folder
         self._host = self._last_seen_host = host

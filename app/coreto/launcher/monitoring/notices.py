@@ -1,4 +1,5 @@
-"""Notices that the user did not ask for, such as warnings."""
+"""Turns events into *notices*: sentences that appear in the terminal without a command, such as the warning that a disk
+is nearly full. Most events have no notice."""
 
 from __future__ import annotations
 
@@ -58,7 +59,7 @@ def notice(event: Event) -> str:
             )
         case ClockRound():
             return _disagreeing_clocks_notice(event)
-        case ClockJumped(name="", seconds=seconds):
+        case ClockJumped(name="", seconds=seconds):  # without a name, it is the machine's clock, and not a server's
             return _(_CLOCK_JUMPED_FORWARD if seconds > 0 else _CLOCK_SET_BACK, time=write_span(seconds))
         case AddressChanged():
             return _address_notice(event)
@@ -71,7 +72,8 @@ def notice(event: Event) -> str:
 
 
 def first_machine_notice(event: Event) -> str:
-    """Like `notice`, for the window of `coreto up`, which also gets the events about the machines of joined servers."""
+    """Like `notice`, for the terminal of `coreto up`. That also gets the events of joined servers, for which "this
+    machine" would be wrong, so these notices name the server instead."""
     if event.role != "server":
         return notice(event)
     match event:
@@ -147,7 +149,7 @@ def _refused_server_notice(event: ClusterRefused) -> str:
             "(coreto --version).",
             name=event.name,
         )
-    if not event.other:
+    if not event.other:  # `other` is the cluster id of the refused server
         return _(
             "{name} refused a server that was started by another user of this machine: to let other people add "
             "servers, start the cluster with --listen, and give them its join code.",

@@ -1,5 +1,5 @@
-"""Creates the messages that a server shows in its terminal: when it is promoted, elected, cut off, or waiting for other
-servers.
+"""Creates the notices that `coreto server` shows in its terminal: when it is promoted, elected, cut off, or waiting for
+other servers.
 
 The input is the server's reply to `status`, which is read regularly. These keys matter:
 
@@ -72,7 +72,7 @@ class ServerMessages:
             return []
         self._reminder_delay *= REMINDER_GROWTH
         fields = {"name": self._name, "time": write_span(waited_seconds)}
-        if status.get("present") == 0:
+        if status.get("present") == 0:  # a starting server reports 0 while the reference does not answer
             return [
                 _(
                     "{name} has been waiting for {time}, and the reference does not answer: check that the reference "
@@ -152,7 +152,7 @@ class ServerMessages:
         """Say whether the server votes: at its first contact, and whenever that changes."""
         is_voter = self._is_voter(status)
         was_voter = self._is_voter(former_status)
-        # A server that copies the log learns only on the way that a voter has its name.
+        # A wiped server finds out only while it copies the log that it used to be a voter. Its notice then changes.
         is_newly_wiped = self._is_wiped(status) and not self._is_wiped(former_status)
         if former_status and is_voter == was_voter and not is_newly_wiped:
             return []
@@ -196,7 +196,7 @@ class ServerMessages:
         return self._name in status.get("lost_disks", ())
 
     def _is_voter(self, status: Mapping[str, Any]) -> bool:
-        """The name alone does not tell: a server that lost its disk has the name of a voter."""
+        """The name in `voters` is not enough: a server that lost its disk has a voter's name, but is a learner."""
         return self._name in status.get("voters", ()) and status.get("role") != "learner"
 
     def _coordinator_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:

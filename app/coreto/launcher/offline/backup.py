@@ -1,13 +1,14 @@
 """Makes and restores backups.
 
 All acknowledged writes are on the disks of a majority, and the best log of any majority contains all of them
-(replication.md P3). So a backup copies every intact server, and fails if they are not a majority. In a lab the majority
-is on other machines; there the backup succeeds, and says which voters may have later writes.
+(docs/design/replication.md, P3). So a backup copies every intact server, and fails if they are not a majority. In a lab
+the majority may be on other machines. There the backup succeeds, and `absent_voters` names the voters that may have
+later writes.
 
     backup.json          the kind of backup, and the end of each log; written last, so a partial backup has none
     servers/s1/server.db …
 
-A restored folder is a *new* cluster, which begins with the best log.
+A restored folder is a new cluster, which begins with the best log. `store.copies` explains why it must be a new one.
 """
 
 from __future__ import annotations
@@ -94,7 +95,8 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
 
 
 def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[str]:
-    """Return the voters of a lab that may have acknowledged writes without any server of a backup.
+    """Return the voters of a lab that are missing in a backup, if they are a majority. They could then commit writes by
+    themselves, which the backup lacks. Otherwise return an empty list.
 
     `data`: the folder from which the backup was made, or the one into which it has just been restored.
     """
@@ -102,14 +104,15 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
     with inspected(data if manifest.single else DataFolder(data).server(name)) as store:
         indexed_configs = store.log.configs()
     if is_restored:
-        indexed_configs = indexed_configs[:-1]  # restoring has appended one
+        indexed_configs = indexed_configs[:-1]  # the last one has the voters of the new cluster
     if not indexed_configs:
         return []
     _index, latest_config = indexed_configs[-1]
     voters = latest_config.voters
-    copied_names = {server.name for server in manifest.servers if server.last}  # a wiped server has only a voter's name
+    # A server with an empty log does not count: it may have been wiped, and then has a voter's name but not its data.
+    copied_names = {server.name for server in manifest.servers if server.last}
     missing_voters = [voter for voter in voters if voter.name not in copied_names]
-    is_lab = any(voter.address for voter in voters)  # the first voters of a folder have no address
+    is_lab = any(voter.address for voter in voters)  # the voters that `coreto up` creates have no address
     are_majority = 2 * len(missing_voters) > len(voters)
     return [voter.name for voter in missing_voters] if is_lab and are_majority else []
 

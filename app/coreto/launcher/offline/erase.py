@@ -1,11 +1,13 @@
-"""Erases texts from every file of a stopped cluster (replication.md §9, M8).
+"""`coreto erase`: removes the texts of chosen messages from every file of a stopped cluster (docs/design/replication.md
+§9, M8).
 
-The best log is copied without the texts (`store.erasure`), and begins a *new* cluster, as in a recovery. Then all older
-files are deleted. A server that was away belongs to the old cluster, so no server of the new one ever listens to it.
-The data folder remembers the old cluster, and refuses such a server's files too.
+The best log is copied without the texts (`store.erasure`), and begins a new cluster, as in a recovery. Then all older
+files are deleted. A server on another machine may still have the texts, but it cannot bring them back: it has the old
+cluster id, so the new cluster ignores its messages. The data folder remembers that id, and refuses such a server's
+files too.
 
-The command may be killed at any moment. So the new servers come with a note that the old files must go, and whoever
-takes the folder next obeys it.
+The command may be killed at any moment. So the folder of the new servers contains a marker file, `erased`, until the
+old files are deleted. If the next `DataFolder.take` finds the marker, it finishes the deletion.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ def best_log(offline: OfflineFolder) -> tuple[FileSummary, list[str]]:
         _refuse_lab(read_contents(offline.cluster))
     refuse_minority(offline.path, servers, problems, single=offline.is_single)
     with inspected(servers[0].folder) as store:
-        if store.stream_position() != (0, 0):
+        if store.stream_position() != (0, 0):  # as for a joined server, whose folder has no `stream`
             raise _log_in_stream_error(offline.path)
     return servers[0], list(problems.values())
 
@@ -101,8 +103,10 @@ def erase(
 
 
 def _replace_single(offline: OfflineFolder, staging: Path) -> None:
+    """Replace the file of a single server. The old copies are deleted first, so one rename completes the erasure."""
     folder = offline.path
-    if has_wal(folder / FILE_NAME):  # SQLite would apply it to the new file
+    # A full disk has left a write-ahead log of the old file, which SQLite would apply to the new one.
+    if has_wal(folder / FILE_NAME):
         raise FolderError(_("The disk that holds {path} is full: free some space there, then try again.", path=folder))
     for copy in offline.cluster.earlier_copies():
         if copy != staging:

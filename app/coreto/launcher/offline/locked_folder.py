@@ -1,6 +1,7 @@
 """Locks the data folder of stopped servers, and finds out which of them are usable.
 
-The commands that work on files (backup, recover, reset, erase) begin here.
+The commands that work on files (backup, recover, reset, erase) begin here. The folder is that of a whole cluster
+(`coreto up`), of a single server (`coreto server`), or of a single reference (`coreto reference`).
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ class OfflineFolder:
         return folders
 
     def _refuse_parent(self) -> None:
-        """Raise `FolderError` if this folder only contains the data folders of servers."""
+        """Raise `FolderError` if this is no data folder itself, but the parent of the folders of single servers."""
         if self.is_single or (self.path / SERVERS).exists():
             return
         server_files = sorted(self.path.glob(f"*/{FILE_NAME}"))
@@ -143,7 +144,8 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
                 servers.append(summary)
     if recoverable_error is not None and not servers:
         raise recoverable_error
-    # In a stream, a coordinator's last entries may never have been stored, so only what a server has read counts.
+    # If the log is in a NATS stream, the last entries on a coordinator's disk may never have reached the stream. So
+    # there the best log is that of the server that has read furthest in the stream.
     bookmarks = offline.cluster.bookmarks() if offline.has_stream else {}
 
     def stream_position(server: FileSummary) -> int:

@@ -51,9 +51,8 @@ def move_to_stream(
         raise
     for identity in identities:
         with opened(staging / identity.name) as store:
-            store.store_stream_position(
-                last_sequence, last_index + 1
-            )  # the last entry has the voters of the new cluster
+            # `populate` has appended one entry after `last_index`, with the voters of the new cluster.
+            store.store_stream_position(last_sequence, last_index + 1)
     offline.cluster.replace_servers()
     return identities, last_index
 
@@ -92,8 +91,7 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
     _sequence, index = store.stream_position()
-    # Truncate the log after the last entry that came from the stream: later ones may never have reached it. In a
-    # `Persist`, an index stands for a truncation.
+    # Truncate the log after the last entry that came from the stream: later ones may never have reached it.
     last_batch = store.log.last_batch()
     if last_batch is not None and last_batch.last > index:
         store.persist(Persist(0, (TruncateFrom(index + 1),)))

@@ -1,4 +1,8 @@
-"""Begins a new cluster with the log of one server. `store.copies` explains why it must be a new one."""
+"""Creates the servers of a new cluster from the file of one old server, for restore, recover, erase and move-log.
+
+Each new server gets a copy of the file, a new replica id and the new cluster id. With its old ids, a copy could break
+promises that the original has made since (see `store.copies`).
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,11 @@ def populate(
     staging: Path, source: Path, progress: Progress, *, single: bool, count: int = 0
 ) -> tuple[list[BootstrapRecord], int]:
     """Create the servers of a new cluster in the folder `staging`, with the log from the file `source`. Return the
-    servers and the length of the log. `count`: the number of servers, if not one for each voter of that log."""
+    servers, and the length of the log before the entry with the new voters.
+
+    `single`: create one server directly in `staging`, as for `coreto server`. `count`: the number of servers; 0 for as
+    many as the log has voters.
+    """
     first_folder = staging if single else staging / "s1"
     try:
         copy_file(source, first_folder / FILE_NAME, lambda fraction: None)
@@ -46,6 +54,7 @@ def populate(
     for number, identity in enumerate(identities[1:], 1):
         target = staging / identity.name / FILE_NAME
         copy_file(source, target, part_of(progress, number, len(identities)))
+    # All servers append the same entry with the new voters, in an epoch above the old ones.
     epoch = epoch_above(first_folder, identities[0].cluster)
     for identity in identities:
         enter_new_cluster(first_folder if single else staging / identity.name, identity, epoch)

@@ -1,8 +1,8 @@
 """Recovers a cluster that has lost the majority of its voters.
 
 Without a majority the cluster stops, because the remaining servers cannot know which writes the others acknowledged.
-Only the user can decide to give those writes up (replication.md M6). Recovery then creates a new cluster with the log
-of one remaining server. The lost servers cannot join it. The old files are kept under another name.
+Only the user can decide to give those writes up (docs/design/replication.md, M6). Recovery then creates a new cluster
+with the log of one remaining server. The lost servers cannot join it. The old files are kept under another name.
 """
 
 from __future__ import annotations
@@ -85,12 +85,15 @@ def recover(
 
 
 def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
+    """Build the new file in `server.new`, keep a copy of the old one in `server.old-N`, and then replace the old file
+    in one rename."""
     staging = folder / SINGLE_NEW
     delete_own_files(staging)
     new_cluster = populate(staging, source, progress, single=True)
     number = 1 + sum(1 for _entry in folder.glob(f"{SINGLE_OLD}*"))
     copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda fraction: None)
-    if has_wal(source):  # the disk is too full to empty it, and SQLite would apply it to the new file
+    # A full disk has left a write-ahead log of the old file, which SQLite would apply to the new one.
+    if has_wal(source):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     sync_directory(folder)
     move(staging / FILE_NAME, source)

@@ -1,6 +1,8 @@
-"""Deletes the data of a server, which then returns as a new replica and copies everything (replication.md D6, M5).
+"""`coreto reset`: deletes the data of some stopped servers, or of the whole cluster.
 
-A reset is safe only while other servers still have the data. `refuse_too_few` checks that, and `reset` deletes.
+A wiped server returns with a new replica id, because it has forgotten its promises, and copies the log from the others
+(docs/design/replication.md, D6 and M5). That is safe only while a majority of the voters still has the data.
+`refuse_too_few` checks that, and `reset` deletes.
 """
 
 from __future__ import annotations
@@ -43,7 +45,8 @@ class ResetResult(NamedTuple):
 def reset(offline: OfflineFolder, names: Sequence[str], *, keeps_last_copy: bool = False) -> ResetResult:
     """Delete the data of the servers with these names, or of all servers if no name is given.
 
-    `keeps_last_copy`: whether to set the data aside if no other server would be left to copy it from.
+    `keeps_last_copy`: whether to keep a backup in the data folder if no other server would be left with the data (see
+    `set_aside`), and to spare the earlier such backups. It is for scripts, which may name the wrong folder.
     """
     folders = chosen_folders(offline, names)
     _refuse_foreign_files(folders)
@@ -95,10 +98,11 @@ def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
     """Return the folders of the servers with these names, or of all servers if no name is given. Raise `FolderError`
     for an unknown name."""
     if not names:
+        # A lab's folder can be reset even without servers, which `offline.server_folders` would refuse.
         has_lab_file = not offline.is_single and (offline.path / LAB_FILE).exists()
         return offline.cluster.server_folders() if has_lab_file else offline.server_folders()
     if offline.is_single:
-        # A damaged file cannot tell its name, and there is no other server that could be meant.
+        # If the server's name cannot be read from its file, accept any name: the folder has no other server.
         fallback_name = offline.path.name if offline.is_reference else names[0]
         by_name = {_server_name_in(offline.path) or fallback_name: offline.path}
     else:
@@ -154,7 +158,8 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
 
 
 def _refuse_only_copy(offline: OfflineFolder, names_to_wipe: set[str]) -> None:
-    """Raise `FolderError` if only these servers have read the last messages. The stream may have lost them."""
+    """Raise `FolderError` if one of these servers has read further in the NATS stream than all that remain. If the
+    stream has lost those messages since, that server has their only copy."""
     sequences = {name: bookmark.stream_seq for name, bookmark in offline.cluster.bookmarks().items()}
     highest_remaining = max((sequence for name, sequence in sequences.items() if name not in names_to_wipe), default=0)
     if names_ahead := sorted(name for name in names_to_wipe if sequences.get(name, 0) > highest_remaining):

@@ -7,7 +7,8 @@ takes the files as they are, even damaged ones.
     servers.old-reset-1/  all servers, before a script ran `coreto reset`
 
 Nobody can know at the moment of a wipe whether the other voters still have their disks. So `blank_disk` always keeps a
-copy, and deletes it only when the next blanking of that server finds the same messages in the server's file again.
+copy. It deletes the earlier copies of the same server only if that server has become a voter again since: it has then
+copied the whole log, so the new copy contains all their acknowledged messages.
 """
 
 from __future__ import annotations
@@ -91,7 +92,8 @@ def how_to_restore(copy: Path | str) -> str:
 
 
 def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
-    """Point to the best set-aside copy of a cluster if its log goes beyond `last_index`, or return an empty string.
+    """Return a sentence that advises restoring the best copy of a cluster, if the log of a copy goes beyond
+    `last_index`. Otherwise return an empty string.
 
     `cluster`: its id, or an empty string if no server knows it.
     """
@@ -135,7 +137,8 @@ def _read_server_file(folder: Path) -> _ServerFile:
 
 
 def _superseded_copies(data: Path, server: _ServerFile) -> list[Path]:
-    """Return the earlier copies of a server whose acknowledged messages are all in its present file."""
+    """Return the earlier copies of a server that may be deleted, because the server's present file has all their
+    acknowledged messages."""
     if not server.is_voter:
         return []
     superseded_copies = []

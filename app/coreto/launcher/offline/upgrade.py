@@ -36,11 +36,13 @@ def upgrade(data: Path, notify: Callable[[str], None]) -> None:
                 folder=data,
             )
         )
-    # Beside a newer server, an older one was away or its upgrade was interrupted: the backup has been made before.
+    # If some servers already have the new format, an earlier upgrade has made the backup. The others were absent then,
+    # or that upgrade was interrupted.
     if outdated_folders and len(outdated_folders) == len(formats):
         notify(_back_up_old_format(offline, formats))
     for folder in outdated_folders:
-        with suppress(StoreError), opened(folder):  # the server reports it when it starts
+        # Opening a file upgrades it. If that fails, the server reports the error when it starts.
+        with suppress(StoreError), opened(folder):
             pass
 
 
@@ -70,7 +72,7 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     target = offline.path / f"{BEFORE_UPGRADE}{formats[best_server.folder]}"
     try:
         for old_backup in upgrade_copies(offline.path):
-            if old_backup == target or old_backup.name.startswith("."):  # of an upgrade that never began
+            if old_backup == target or old_backup.name.startswith("."):  # left by an interrupted upgrade
                 delete_own_files(old_backup)
     except OSError as error:
         raise change_failed(offline.path, error) from None
@@ -79,7 +81,7 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     write_backup([best_server], target, lambda fraction: None, single=offline.is_single)
     is_only_voter = [voter.replica for voter in best_server.config.voters] == [best_server.bootstrap_record.replica]
     if offline.is_single and not is_only_voter:
-        # Its backup would begin a rival of the cluster that still runs.
+        # Do not advise a restore: it would create a second cluster, while the other machines still run the first.
         return _(
             "{folder} is upgraded to format {new}, which older versions cannot open. Upgrade the other machines of the "
             "cluster too. To go back while they work with the older version, start that version with a new folder in "

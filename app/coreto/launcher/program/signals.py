@@ -1,7 +1,9 @@
 """Turns signals, and failures of threads, into a request to stop. Only the program's entry installs this.
 
-A signal only requests the stop (see `stop_request`), so further signals cannot disturb the shutdown. But if the
-shutdown hangs, a later signal ends the program immediately.
+In `up`, the single roles, `chat` and `bot`, a signal only requests the stop (see `stop_request`), so further signals
+cannot disturb the shutdown. But if the shutdown hangs, a later signal ends the program immediately. The other commands
+call `interrupt_on_signal`: the first signal then also raises an exception in the main thread, as Ctrl-C does in any
+Python program.
 
 Windows has no signal for a closed window. It calls a function of the program instead, and ends the program when that
 function returns, or after five seconds.
@@ -23,8 +25,8 @@ from coreto.launcher.program.stop_request import StopRequested
 STOP_SECONDS = 5.0
 """A normal stop takes at most this many seconds; a signal after that ends the program immediately."""
 CLOSED_WINDOW_SECONDS = 60
-"""The system ends the program this long after its terminal was closed, because nobody can send a second signal.
-Removing the containers of a project may take half of that."""
+"""After the terminal was closed, nobody can send a second signal. So an alarm (SIGALRM) ends the program if it has not
+stopped within this many seconds. The limit is long, because removing a project's containers may take half of it."""
 WINDOW_CLOSED, LOGGED_OFF, SHUT_DOWN = 2, 5, 6
 """The events that Windows reports to a console program before it ends the program."""
 
@@ -49,7 +51,7 @@ def install() -> None:
 
 
 def is_installed() -> bool:
-    """Whether Coreto is the program of this process, and not a part of another one."""
+    """Whether `install` was called. That is so if Coreto runs as a program, and not as a library in another one."""
     return _is_installed
 
 
@@ -59,7 +61,8 @@ def failure() -> Exception | None:
 
 
 def interrupt_on_signal() -> None:
-    """Let the first signal raise `StopRequested` in the main thread, wherever it is. Raise it if one has arrived."""
+    """Let the next signal raise `StopRequested` in the main thread, wherever that thread is. If the stop has already
+    been requested, raise `StopRequested` now."""
     global _raises_on_signal
     _raises_on_signal = True
     if stop_request.is_requested():
@@ -95,7 +98,7 @@ def _stop_signals() -> list[signal.Signals]:
     stop_signals = [signal.SIGINT, signal.SIGTERM]
     if sys.platform == "win32":
         stop_signals.append(signal.SIGBREAK)
-    elif signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+    elif signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # under `nohup`, it must stay ignored
         stop_signals.append(signal.SIGHUP)
     return stop_signals
 
@@ -112,7 +115,7 @@ def _stop_when_window_closes() -> None:
 
         def on_event(event: int) -> int:
             if event not in (WINDOW_CLOSED, LOGGED_OFF, SHUT_DOWN):
-                return 0
+                return 0  # not handled: Windows calls the next handler
             request_stop()
             time.sleep(STOP_SECONDS)  # the main thread ends the program meanwhile
             return 1
@@ -144,7 +147,7 @@ def _on_thread_failure(crash: threading.ExceptHookArgs) -> None:
     if isinstance(error, ThreadError):
         _failure = _failure or error
         request_stop()
-    elif isinstance(error, Exception | SystemExit):  # not in a `ThreadGroup`, so nobody has asked for the stop
+    elif isinstance(error, Exception | SystemExit):  # a thread outside any `ThreadGroup`: report it, and go on
         sys.stderr.write(f"{ThreadError(threading.current_thread().name, error)}\n")
 
 
@@ -152,7 +155,8 @@ def _on_unraisable(unraisable: sys.UnraisableHookArgs) -> None:
     """Handle an exception in a destructor, which Python cannot raise."""
     global _raises_on_signal
     if isinstance(unraisable.exc_value, StopRequested):
-        _raises_on_signal = True  # as in any Python program, the user presses Ctrl-C again
+        # The signal arrived during a destructor, so its exception is lost. Let the next Ctrl-C raise another.
+        _raises_on_signal = True
     elif unraisable.exc_value is None or sys.is_finalizing():
         sys.__unraisablehook__(unraisable)
     else:

@@ -1,12 +1,16 @@
-"""Standard streams for a program that runs until it is stopped: no role and no stop waits for a terminal.
+"""Replaces stdin, stdout and stderr, so that a blocked terminal can hold up neither a role nor the shutdown.
 
-A terminal or a pipe can block for ever: after Ctrl-S, after a click into a Windows console, or behind a program that
-does not read. So one thread owns each such output, and the others fill its queue.
+A write to a terminal or a pipe can block for ever: after Ctrl-S, after a click into a Windows console, or if the
+program at the other end does not read. So each such output gets an `OutputQueue` with a thread that does the writing.
+All other threads only add to the queue.
 
-Standard error has the notices. Writing them never waits and never fails; when the queue is full, lines are skipped and
-counted. Standard output has the data. Its writer waits, so nothing is lost, until the program is asked to stop.
+- Standard error has the notices. A write to it never waits and never fails. When the queue is full, lines are skipped
+  and counted.
+- Standard output has the data. A write to it waits until the data is written, so nothing is lost. Once the program is
+  asked to stop, it does not wait either.
 
-The threads use the unbuffered files: Python aborts at its exit if a blocked thread holds the lock of a buffer.
+The queues write to the unbuffered files, because Python aborts at its exit if a blocked thread holds the lock of a
+buffer. `queued_streams`, at the end of this file, installs everything.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
 QUEUE_BYTES_MAX = 1_000_000
-"""Maximum bytes that wait for one output, besides those whose writer waits too."""
+"""`OutputQueue.offer` skips lines once this many bytes are queued. `write` needs no limit, because its caller waits."""
 BLOCKED_SECONDS = 1.0
 """An output counts as blocked when a line has waited this long."""
 RETRY_SECONDS = 0.05
@@ -57,7 +61,7 @@ class OutputQueue:
         self._notify = notify
         self._is_terminal = file.isatty()
         self._is_on_disk = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
-        """Then it waits for no reader, and needs no thread."""
+        """Whether the output is a regular file. That never waits for a reader, so it is written without the thread."""
         self._chunks: deque[_Chunk] = deque()
         self._queued_bytes = 0
         self._skipped_lines = 0
@@ -68,7 +72,8 @@ class OutputQueue:
         self._thread = ThreadGroup(self._thread_failed)
 
     def offer(self, data: bytes) -> None:
-        """Write soon, or skip the lines if the queue is full. After a skip, the queue must first become empty."""
+        """Queue the data without waiting. If the queue is full, skip and count its lines, and those of all later calls
+        until the queue is empty again."""
         with self._changed:
             if self._skipped_lines or self._queued_bytes >= QUEUE_BYTES_MAX:
                 self._skipped_lines += data.count(b"\n")
@@ -97,7 +102,8 @@ class OutputQueue:
             return self._changed.wait_for(lambda: not self._chunks, deadline - time.monotonic())
 
     def close(self, *, waits: bool) -> None:
-        """End the thread, and report the lines that are left. `waits`: whether to wait for a reader, as in `write`."""
+        """End the thread, and report how many lines stay unwritten. `waits`: whether to first wait until the queue is
+        written, as `write` does."""
         if waits and self._chunks:
             # An empty write returns when everything before it is written.
             self.write(b"")
@@ -160,7 +166,9 @@ class OutputQueue:
             self._notify(lines_skipped(count))
 
     def _thread_failed(self, failure: ThreadError) -> None:
-        with self._changed:  # the program's last sentence needs a new thread, and its time to be written
+        # The program will stop, and must still write its error message. So let the next write start a new thread, and
+        # renew the times of the queued chunks, or `drain` would take the output for blocked.
+        with self._changed:
             self._chunks = deque(chunk._replace(queued_at=time.monotonic()) for chunk in self._chunks)
             self._has_thread = False
         escalate(failure)
@@ -224,7 +232,8 @@ class _StoppableReader(_RawStream):
 
 
 class _TextOutput(io.TextIOWrapper):
-    """Takes the place of `sys.stdout` or `sys.stderr`. `without_waiting` is its twin that never waits for a reader."""
+    """Takes the place of `sys.stdout` or `sys.stderr`. `without_waiting` is a stream to the same output that never
+    waits for a reader."""
 
     def __init__(self, stream: TextIO, write: Callable[[bytes], None], without_waiting: TextIO | None = None) -> None:
         super().__init__(_QueuedWriter(stream, write), stream.encoding, stream.errors, write_through=True)
@@ -268,7 +277,7 @@ def queued_streams(*, waits_at_end: bool) -> Iterator[None]:
             notices.write(f"{message}\n")
 
     def write_data(data: bytes) -> None:
-        error_queue.drain()  # both usually go to one screen, where the order matters
+        error_queue.drain()  # earlier notices come first: stdout and stderr usually go to the same screen
         output_queue.write(data)
 
     stdin, stdout, stderr = sys.stdin, sys.stdout, sys.stderr

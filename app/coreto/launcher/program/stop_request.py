@@ -1,9 +1,10 @@
-"""The request to stop this program: the token that cancels the waits of its main thread (architecture.md §5).
+"""The request to stop this program: the token that cancels the waits of its main thread.
 
 A signal handler only cancels `TOKEN`, which is safe between any two instructions (see `net.cancellation`). The waits of
 this module then raise `StopRequested`, at a place where the caller expects it.
 
-Only `signals` and the program's commands use this module. A cluster inside another program never sees a request.
+A `Cluster` does not use this module: its caller passes it the tokens that may cancel its start. So this token never
+stops a cluster that is embedded in another program. See "Stopping" in docs/design/architecture.md §5.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ def check() -> None:
 
 
 def calling(callback: Callable[[], object]) -> AbstractContextManager[None]:
-    """Within the block, let each request call a function, and an earlier request too. It must take no lock."""
+    """Within the block, call `callback` at each request to stop, and at once if there has already been one. It may run
+    in a signal handler, so it must take no lock."""
     return TOKEN.calling(callback)
 
 
@@ -73,9 +75,11 @@ def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
 def unless_stopped(name: str, work: Callable[[], Result], seconds: float = math.inf) -> Result:
     """Return the result of a call that may block, or raise `StopRequested`, or `TimeoutError` after `seconds`.
 
-    The call runs in a thread with this name, which is abandoned in both cases. So it must only read.
+    `work` runs in a new thread called `name`. After a stop or a timeout, that thread is left running, and may be cut
+    off when the program exits. So `work` must not change anything.
     """
-    from coreto.net.threads import ThreadGroup  # this module is loaded before the signal handlers are installed
+    # Imported late: the signal handlers are installed only after this module has loaded, so it must load quickly.
+    from coreto.net.threads import ThreadGroup
 
     done = StoppableEvent()
     results: list[Result] = []

@@ -1,10 +1,14 @@
 """Manages the temporary folder of the packaged one-file program.
 
-The one-file program consists of two processes. The boot program unpacks itself into a temporary folder `_MEI…`, starts
-our process from there, waits until it exits, and deletes the folder. Our child processes use the same folder. If the
-boot program is killed, nothing stops our process or deletes the folder. So our process exits when the boot program
-does. If the folder is still left behind, the next start deletes it. A running program locks a file in its folder, so a
-folder without a lock can be deleted.
+The one-file program consists of two processes. The *boot program* (PyInstaller's bootloader) unpacks itself into a
+temporary folder `_MEI…`, starts our process from there, waits until it exits, and deletes the folder. Our child
+processes use the same folder.
+
+If the boot program is killed, our process would keep running, and the folder would stay. So:
+
+- A thread of our process watches the boot program, and stops our process when that one has ended.
+- Each start deletes the folders that earlier runs have left behind. A running program locks a file in its folder, which
+  shows that the folder is still in use.
 """
 
 from __future__ import annotations
@@ -28,7 +32,7 @@ LOCK = "coreto.lock"
 MARKER = "0-coreto.marker"
 """Marks the folder as ours while it has no lock file yet. The boot program unpacks this file first."""
 HELD = "coreto.held"
-"""Created when the lock is taken for the first time."""
+"""Created once a program has locked the folder. Without this file, the boot program may still be unpacking."""
 PREFIX = "_MEI"
 UNPACK_SECONDS = 600.0
 """A folder that was never locked within this many seconds belongs to a program that was killed while unpacking."""
@@ -54,9 +58,8 @@ def manage_unpacked_folder() -> None:
     if folder is None:
         return
     hold(folder)
-    ThreadGroup().start(
-        "parent", partial(_exit_with_parent, os.getppid())
-    )  # it ends with the process, whose exit it guards
+    # Nobody joins this thread: it must run until the process exits.
+    ThreadGroup().start("parent", partial(_exit_with_parent, os.getppid()))
     sweeper = ThreadGroup()
     sweeper.start("sweep", partial(sweep, folder.parent))
     atexit.register(sweeper.close, None)  # a short command would exit in the middle of the deletion
@@ -106,17 +109,19 @@ def sweep(temporary_folder: Path) -> list[Path]:
 
 
 def _remove(folder: Path) -> None:
-    """Delete a folder. Its lock file is deleted last."""
+    """Delete a folder. The files by which `sweep` recognises it go last, so that a later start can finish an
+    interrupted deletion."""
     for entry in folder.iterdir():
         if entry.is_dir() and not entry.is_symlink():
             shutil.rmtree(entry)
         elif entry.name not in {LOCK, HELD, MARKER}:
             entry.unlink()
-    # Until now, a later start could still recognise the folder and delete it.
     shutil.rmtree(folder)
 
 
 def _is_left_behind(folder: Path) -> bool:
+    """Whether a folder is Coreto's, belongs to this user, and is neither being unpacked nor in use. Other programs that
+    are packaged with PyInstaller have folders with the same prefix."""
     status = folder.lstat()
     if folder.is_symlink() or not any((folder / name).is_file() for name in (LOCK, MARKER)):
         return False
@@ -162,5 +167,5 @@ def _wait_for_end(parent_pid: int) -> None:
         handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, parent_pid)
         _winapi.WaitForSingleObject(handle, _winapi.INFINITE)
     else:
-        while os.getppid() == parent_pid:  # then the system gives us another parent
+        while os.getppid() == parent_pid:  # when the parent ends, the system gives us another one
             threading.Event().wait(POLL_SECONDS)

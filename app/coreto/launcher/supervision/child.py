@@ -1,5 +1,7 @@
 """Runs a role in a child process, and controls it through the child's standard input and output.
 
+Both sides are here: the parent (`coreto up --processes`) uses `Child`, and the child uses `ParentPipes`.
+
 The child writes one JSON line for each journal event, and for the three messages below. It reads one command from each
 line of its input, and stops at the end of the input. So a child exits when its parent does, even if the parent was
 killed.
@@ -65,7 +67,7 @@ class ParentPipes:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._thread = ThreadGroup()
-        """It ends with the process, whose exit it guards."""
+        """Reads the parent's commands. Nobody joins it: it ends the process if the normal stop hangs."""
         self._unhandled = b""
         """What has been read from the parent, but not handled yet."""
 
@@ -159,6 +161,7 @@ class Child:
         self._on_exit = on_exit
         self._ready = threading.Event()
         self._is_suspended = False
+        """Whether we have sent SIGSTOP, and no SIGCONT since."""
         self._process = ChildProcess(arguments)
         self._reader = ThreadGroup(self._reader_failed)
         self._reader.start(f"child-{name}", self._read_output)
@@ -182,18 +185,20 @@ class Child:
             self._process.send(message)
 
     def _confirm_pause(self, mark_number: int) -> None:
-        """Confirm a mark for the process, which cannot confirm its own pause. A thread that is in a write to a slow
-        disk stops only when that has ended."""
+        """Confirm a mark in place of the process, as soon as the process is suspended: it cannot answer then. The
+        suspension may take long, because a thread that writes to a slow disk stops only after that write."""
         while not self._process.stands_still():
             if not self._is_suspended or self._reader.stopping.wait(CHECK_SECONDS):
                 return
         self._on_mark(self.name, mark_number)
 
     def is_continued(self) -> bool:
-        """Whether the process runs although it was suspended. That is also so until it has confirmed its pause."""
+        """Whether the process runs although we have paused it, as after somebody's `kill -CONT`. This is also true
+        until our SIGSTOP has taken effect."""
         return self._is_suspended and not self._process.stands_still()
 
     def is_frozen(self) -> bool:
+        """Whether the process is suspended although we have not paused it, as after somebody's `kill -STOP`."""
         return not self._is_suspended and self._process.is_suspended()
 
     def pause(self) -> None:
@@ -250,7 +255,7 @@ class Child:
                 self.halted = line.halted
             elif line is not None:
                 self._on_event(line)
-        self._ready.set()
+        self._ready.set()  # the process has ended, so `wait_ready` must stop waiting
         self._on_exit(self.name)
 
 

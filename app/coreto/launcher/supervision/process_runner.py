@@ -1,4 +1,5 @@
-"""Runs each role as a child process, which exits when this process does (architecture.md §5)."""
+"""Runs each role as a child process, for `coreto up --processes`. A child exits when this process does (see
+`child`)."""
 
 from __future__ import annotations
 
@@ -18,7 +19,11 @@ START_SECONDS = 90.0
 
 
 class ProcessRunner:
-    """A `Runner`. A child reads its configuration from its first line of input, where other users cannot see keys."""
+    """A `Runner`; that protocol documents the methods.
+
+    A child reads its configuration from the first line of its input. The configuration contains keys, and other users
+    could see them in the arguments of a process.
+    """
 
     def __init__(self, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
         """`tokens` cancel every wait for a role."""
@@ -27,13 +32,14 @@ class ProcessRunner:
         self.roles: dict[str, Child] = {}
 
     def check_capacity(self, servers: int) -> None:
-        """Each process has its own limit on open files."""
+        """Check nothing: each process has its own limit on open files."""
 
     def begin(self, config: RoleConfig) -> None:
         name = config.name
         reports = self._reports
         name_flags = ["--name", name] if isinstance(config, ServerConfig) else []  # for people who list the processes
         restart_flags = ["--restarted"] if name in self.roles else []
+        # `--steered`: take commands from stdin, and report on stdout. `--from-parent`: read the configuration first.
         arguments = [
             command_of(config),
             *name_flags,
@@ -70,7 +76,7 @@ class ProcessRunner:
     def stop(self, names: Sequence[str]) -> bool:
         deadline = time.monotonic() + STOP_SECONDS
         for name in reversed(names):
-            self.roles[name].resume()
+            self.roles[name].resume()  # a paused process would not notice the end of its input
             self.roles[name].stop()
         have_stopped = [self.roles[name].join(max(0.0, deadline - time.monotonic())) for name in names]
         return all(have_stopped)

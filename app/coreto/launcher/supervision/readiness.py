@@ -1,4 +1,4 @@
-"""Waits until users can log in to a cluster that has just started, or says why they cannot."""
+"""Waits until users can log in to a cluster that has just started, or raises an error that says why they cannot."""
 
 from __future__ import annotations
 

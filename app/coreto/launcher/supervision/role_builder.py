@@ -1,4 +1,5 @@
-"""The one place where a role is built, for a thread of `coreto up`, for its child process, and for a role command."""
+"""Builds a role from its configuration. This is the one place that does so, whether the role runs as a thread of
+`coreto up`, as its child process, or alone, as with `coreto server`."""
 
 from __future__ import annotations
 
@@ -25,7 +26,7 @@ from coreto.texts import Catalogue
 
 
 class RoleHooks(NamedTuple):
-    """What a role calls, in its own thread. `Worker` and `ServerRole` say when."""
+    """The callbacks of a role, which it calls in its own thread. `Worker` and `ServerRole` document each of them."""
 
     sink: Sink
     on_end: Callable[[], None]
@@ -36,7 +37,7 @@ class RoleHooks(NamedTuple):
 
 
 def build_role(config: RoleConfig, context: Context, hooks: RoleHooks) -> Worker:
-    """Return a role that is complete, but has not begun."""
+    """Return a role whose thread has not started yet; `Worker.begin` starts it."""
     role = _construct(config, context, hooks.sink)
     role.detailed = config.detailed
     role.heartbeats = HeartbeatWindow(always=config.heartbeats)
@@ -50,6 +51,7 @@ def build_role(config: RoleConfig, context: Context, hooks: RoleHooks) -> Worker
 
 
 def _construct(config: RoleConfig, context: Context, sink: Sink) -> Worker:
+    """The imports are in the branches, so that a process with one role does not load all the others."""
     match config:
         case ReferenceConfig():
             shared = Shared(context, Catalogue(config.language), sink, config.settings)

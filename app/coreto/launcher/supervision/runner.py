@@ -1,4 +1,8 @@
-"""What the supervisor needs from a way to run roles. There are two: `thread_runner` and `process_runner`."""
+"""The interface through which the supervisor starts and stops roles.
+
+`thread_runner` implements it with threads, and `process_runner` with child processes. A *run* of a role is one such
+thread or process; a restart begins a new run.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +25,14 @@ def not_ready_message(name: str, seconds: float) -> str:
 
 
 class RoleReports(NamedTuple):
-    """Where roles report, from any thread. All but `sink` get the name of the role."""
+    """The supervisor's callbacks, which may be called from any thread. All but `sink` get the name of the role."""
 
     sink: Sink
     on_mark: Callable[[str, int], None]
     """The role has carried out all commands up to the `Mark` with this number."""
     on_exit: Callable[[str], None]
     files_scarce: Callable[[str], None]
+    """The role refuses connections, because the process has too many open files."""
 
 
 class RoleExit(NamedTuple):
@@ -48,7 +53,8 @@ class Runner(Protocol):
 
     @property
     def roles(self) -> Mapping[str, ControlledRole]:
-        """The latest run of each role, by name. This is always the same mapping."""
+        """The latest run of each role, by name. This is always the same object, so a caller that keeps it sees later
+        changes."""
 
     def check_capacity(self, servers: int) -> None:
         """Raise `StartError` if the system cannot hold a cluster with so many servers."""
@@ -69,10 +75,10 @@ class Runner(Protocol):
         """Drop a role that has stopped."""
 
     def is_continued(self, name: str) -> bool:
-        """Whether a role that has confirmed its pause runs again, because of somebody else's signal."""
+        """Whether a role that has confirmed its pause runs again, because another program has sent it SIGCONT."""
 
     def is_frozen(self, name: str) -> bool:
-        """Whether a role stands still because of somebody else's signal."""
+        """Whether a role is suspended because another program has sent it SIGSTOP."""
 
     def process_ids(self) -> dict[str, int]:
-        """Return the id of each role that is a process."""
+        """Return the process id of each role that is a process."""

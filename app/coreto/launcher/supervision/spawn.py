@@ -1,4 +1,8 @@
-"""The one way to start a child Coreto: lines of JSON in both directions, a deadline, and an orderly stop."""
+"""Starts another copy of Coreto as a child process, for example for a role, the page or a benchmark.
+
+Parent and child exchange lines of JSON over the child's standard input and output. To stop a child, the parent closes
+that input, and kills the child if it has not exited in time.
+"""
 
 from __future__ import annotations
 
@@ -48,8 +52,8 @@ class ChildProcess:
         is_apart: bool = True,
     ) -> None:
         """`before` is a command that starts the child, such as `unshare`. `errors` receives its standard error.
-        `inherited` are file descriptors that it may use. A child that does not watch its input needs `is_apart=False`,
-        so that it ends with the terminal."""
+        `inherited` are file descriptors that it may use. `is_apart`: whether to detach the child from the terminal's
+        signals. Pass False for a child that does not watch its input, so that Ctrl-C or a closed terminal ends it."""
         require_unmoved()
         command, environment = _without_redirector(program())
         self._process = subprocess.Popen(
@@ -113,7 +117,7 @@ class ChildProcess:
         return stands_still(self._process)
 
     def is_suspended(self) -> bool:
-        """False where the system cannot tell."""
+        """Whether a signal such as SIGSTOP has suspended the child; False where the system cannot tell."""
         if sys.platform == "win32" or not hasattr(os, "waitid"):
             return False
         try:
@@ -178,7 +182,8 @@ def wait_or_kill(process: subprocess.Popen[bytes], seconds: float) -> None:
 def suspend(process: subprocess.Popen[bytes]) -> None:
     """Send SIGSTOP to a child, and wait up to `SUSPEND_SECONDS` until its threads stand still. Do nothing on Windows.
 
-    The signal goes to one thread. Until that one gets a processor, the others go on answering requests.
+    The wait is needed because the system delivers the signal to one thread of the child. Until that thread gets a
+    processor, the others go on answering requests.
     """
     if sys.platform == "win32":
         return
@@ -192,7 +197,7 @@ def stands_still(process: subprocess.Popen[bytes]) -> bool:
     """Whether a child that was sent SIGSTOP is suspended or has ended. True where the system cannot tell."""
     if sys.platform == "win32" or not hasattr(os, "waitid"):  # also macOS before Python 3.13
         return True
-    options = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT  # the exit status remains for `process`
+    options = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT  # WNOWAIT leaves the exit status for `Popen`
     try:
         return os.waitid(os.P_PID, process.pid, options) is not None
     except ChildProcessError:  # it has ended
@@ -214,8 +219,9 @@ def program() -> list[str]:
 def _without_redirector(command: list[str]) -> tuple[list[str], dict[str, str] | None]:
     """Return a command, and its environment, whose process is the interpreter itself.
 
-    In a virtual environment on Windows, `python.exe` only starts the real one, which we could neither kill nor lend a
-    socket. `multiprocessing` avoids it in the same way.
+    In a virtual environment on Windows, `python.exe` is a *redirector* that only starts the real interpreter. We would
+    get the redirector's process id, and could neither kill the interpreter nor share a socket with it.
+    `multiprocessing` avoids the redirector in the same way.
     """
     base = getattr(sys, "_base_executable", sys.executable)
     is_redirected = sys.platform == "win32" and not getattr(sys, "frozen", False) and base != sys.executable

@@ -1,12 +1,14 @@
-"""Makes the running roles match the description of a cluster, and restarts those that crash (architecture.md §5).
+"""Makes the running roles match the description of a cluster, and restarts those that crash
+(docs/design/architecture.md §5).
 
 The supervisor remembers the configuration with which each role runs. From a new description it derives the
-configurations again, and compares. A role that can follow while it runs gets a command, another one is restarted, and
-the rest are left alone. What the user did on purpose outlasts this: a killed role stays down, and a paused one stays
-paused.
+configurations again, and compares. A role whose configuration is unchanged is left alone. A role that can make the
+change while it runs gets a command, and any other role is restarted. The user's faults survive this: a killed role
+stays down, and a paused one stays paused.
 
-One thread at a time uses a supervisor: the one that starts the cluster, then the control thread, and last the one that
-stops it. So no role is restarted while it is being killed.
+One thread at a time uses a supervisor: the one that starts the cluster, then the control thread (see `admin.control`),
+and last the one that stops it. So no role is restarted while it is being killed. Other threads only read `snapshot`,
+`description` and `records_heartbeats`, and report through `on_event` and `on_mark`.
 """
 
 from __future__ import annotations
@@ -42,9 +44,9 @@ if TYPE_CHECKING:
     from coreto.launcher.jetstream.nats_server import NatsServer
 
 FOR_EVER = 1e9
-"""Seconds; JSON has no infinity."""
+"""Stands for an infinite number of seconds in a command, because JSON has no infinity."""
 STOPS_MAX = 64
-"""Maximum reasons for stops in a report."""
+"""Maximum entries of `_stops` that `in_force` returns."""
 
 
 class SupervisorSnapshot(NamedTuple):
@@ -77,9 +79,11 @@ class Supervisor:
         self.down_for_good: set[str] = set()
         """The roles that a restart would not help. The user has been told why."""
         self._ended_names: set[str] = set()
-        """The servers whose end the journal has. A joined one may be started again by hand."""
+        """The servers that the journal shows as halted, or as joined and killed. If such a server reports again,
+        perhaps because somebody restarted it on its own machine, the journal gets a `RoleStarted`."""
         self._stops: dict[str, Halted | RoleEnded] = {}
-        """Why each role has stopped by itself, until it runs again. The thread of a role may add its halt."""
+        """The event that says why a role has crashed or halted, until the role runs again. `on_event` adds to this from
+        other threads, so readers copy it first."""
         self._events = events
         self._nats = nats
         self._configs: dict[str, RoleConfig] = {}
@@ -99,6 +103,7 @@ class Supervisor:
         )
 
     def in_force(self) -> FaultsInForce:
+        """Return the state of every role, and the active faults."""
         return replace(
             self.injector.in_force(),
             local_names=tuple(self.runner.roles),
@@ -108,7 +113,8 @@ class Supervisor:
         )
 
     def notice_signals(self) -> None:
-        """Follow somebody else who has paused or continued a process, as with `kill -STOP` and `kill -CONT`."""
+        """If somebody has paused or continued a role's process with `kill -STOP` or `kill -CONT`, handle that like
+        /pause or /resume, so that the reported states are true."""
         for role in self.injector.in_force().roles:
             if role.state == "paused" and self.runner.is_continued(role.name):
                 self.injector.handle(Resume(role.name))
@@ -140,7 +146,7 @@ class Supervisor:
         can then be applied again."""
         old_configs = self._configs
         new_configs = role_configs(description)
-        # A role that must be started or stopped has no entry here, or None.
+        # A role that is new or gone has no entry here. A role that needs a restart has None.
         commands_by_role = {
             name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs
         }
@@ -180,11 +186,12 @@ class Supervisor:
 
     @property
     def records_heartbeats(self) -> bool:
-        """Whether the roles will go on recording heartbeats for a good while. Any thread may ask."""
+        """Whether the roles will record heartbeats for more than half of `WATCH_SECONDS`. Any thread may ask."""
         return self._heartbeats.seconds_left > WATCH_SECONDS / 2
 
     def record_heartbeats(self) -> None:
-        """Let every role record its heartbeats for a while, because something happens or somebody looks."""
+        """Let every role record its heartbeats for `WATCH_SECONDS`, as when a fault is injected or somebody asks for
+        the messages. Otherwise they are left out, because they would fill the journal."""
         if not self.records_heartbeats:
             self._heartbeats.extend(WATCH_SECONDS)
             for name in (*self.runner.roles, *self.joined):
@@ -199,7 +206,8 @@ class Supervisor:
     # Reports.
 
     def on_event(self, event: Event) -> None:
-        """Record an event of a role. After a comparison of the clocks, the injected jumps that it has corrected end."""
+        """Record an event of a role. If the event shows that the coordinator has corrected clocks, end the /skew faults
+        of those servers."""
         if isinstance(event, ClockRound) and event.agreed:
             corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]
             # The event does not say when the comparison began, so assume that it took as long as it may.
@@ -225,13 +233,13 @@ class Supervisor:
         cause = self.injector.classify_exit(name)
         self._announce_gone(name)
         self._record_exit(name, cause, role_exit)
-        if cause == "cut":  # other kills are reported in the reply to the request
+        if cause == "cut":  # `/kill --at` has struck; an immediate kill is reported in the reply to its request
             self._events.notify(_("{name} was killed.", name=name))
         elif cause == "crashed" and role_exit.final_message:
             self._leave_down(name, role_exit)
         elif cause == "crashed" and self._may_restart(name, role_exit):
             self._begin(name)
-            with contextlib.suppress(Exception):  # if the role fails before it is ready, it ends again
+            with contextlib.suppress(Exception):  # a failed start leads to another call of `role_ended`
                 self._finish_start(name)
 
     def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
@@ -251,7 +259,7 @@ class Supervisor:
         self._events.note(event)
 
     def joined_changed(self, name: str, server: JoinedServerHandle | None) -> None:
-        """Handle that a joined server has started or stopped, or with None that it has left."""
+        """Update the state of a joined server that has started or stopped. `server` is None if it has left."""
         if server is None or not server.is_alive():
             self._events.troubles.forget(name)
         if server is None:
@@ -312,7 +320,8 @@ class Supervisor:
         self.injector.restore_faults(name)
 
     def _config_of(self, name: str, starting_names: Collection[str]) -> RoleConfig:
-        """Of the servers that start together, all wait for the one of the highest rank (replication.md E8)."""
+        """Return a role's configuration. A server that starts together with one of a higher rank is told to wait for it
+        in the first election, or the quickest server would win (replication.md E8)."""
         ranks = {
             identity.name: identity.rank for identity in self.description.identities if identity.name in starting_names
         }
@@ -374,6 +383,7 @@ class Supervisor:
         folder.create_identity(name, old.rank, old)
 
     def _announce_gone(self, name: str) -> None:
+        """Notify the other roles that a role has stopped, and drop the problem with NATS that it has reported."""
         self._events.troubles.forget(name)
         self._send_to_others(name, RoleStopped(name))
 

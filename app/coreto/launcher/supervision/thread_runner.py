@@ -1,4 +1,4 @@
-"""Runs each role as a thread of this process (architecture.md §5)."""
+"""Runs each role as a thread of this process, which is the default of `coreto up` (docs/design/architecture.md §5)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ FILES_BASE, FILES_PER_SERVER = 80, 13
 
 
 class ThreadRunner:
-    """A `Runner` whose roles share one ZeroMQ context, and take turns."""
+    """A `Runner`; that protocol documents the methods. The roles share one ZeroMQ context, and a `TurnLock`, which lets
+    one of them work at a time to save switches between threads."""
 
     def __init__(self, context: Context, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
         """`tokens` cancel every wait for a role."""
@@ -33,7 +34,8 @@ class ThreadRunner:
         self.roles: dict[str, Worker] = {}
 
     def check_capacity(self, servers: int) -> None:
-        # ZeroMQ aborts the process when it reaches the limit on open files.
+        # ZeroMQ aborts the process when it reaches the limit on open files. The square is for the links between the
+        # servers. `is_reserved` is true if a file descriptor with so high a number would be too close to the limit.
         if is_reserved(FILES_BASE + FILES_PER_SERVER * servers + servers**2):
             raise StartError(
                 _(
@@ -56,7 +58,7 @@ class ThreadRunner:
         has_run = name in self.roles
         self.roles[name] = build_role(config, self._context, hooks)
         self.roles[name].turn_taker.shared_lock = self._turn_lock
-        if has_run:
+        if has_run:  # free the memory of the run that the new one has just replaced
             collect_ended_roles()
         self.roles[name].begin()
 
@@ -89,6 +91,8 @@ class ThreadRunner:
 
     def forget(self, name: str) -> None:
         del self.roles[name]
+
+    # A thread has no process id, and no other program can suspend it alone.
 
     def is_continued(self, name: str) -> bool:
         return False
