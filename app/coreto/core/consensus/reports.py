@@ -34,10 +34,10 @@ class Reports:
         self._log = context.log
         self._outbox = context.outbox
         self.is_detailed = False
-        """Whether to report every applied entry. The driver sets it."""
+        """Whether to report every applied entry. `recording.traffic` sets this and `is_watched`."""
         self.is_watched = False
-        """Whether somebody may be watching the events live; the driver sets it. A busy follower usually applies entries
-        a few milliseconds late, to save work. While it is watched, it applies them at once."""
+        """Whether somebody may be watching the events live. A busy follower usually applies entries a few milliseconds
+        late, to save work. While it is watched, it applies them at once."""
         self._acknowledged_epoch = EPOCH_ZERO
         """The latest epoch for which `acknowledged` reported a write."""
         self._first_acknowledged: FirstAcknowledged | None = None

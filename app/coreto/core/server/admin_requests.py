@@ -1,6 +1,7 @@
 """Answers requests about the server itself: its state, its clock, elections, members.
 
-Who may do what depends on how a request came, and from whom:
+These requests do not go through the log, except a change of the voters (`promote`, `remove`). A request comes through
+the broker, from a follower, or directly to this server's own port. Who may do what depends on that, and on the sender:
 
 - Only a request to our own port may set our clock or call an election.
 - A sender at our own port is *trusted* if it has the cluster key, or none is needed. Anybody else, usually a student,
@@ -36,6 +37,8 @@ CHANGES_MAX = 16
 
 
 class _PendingChange(msgspec.Struct, frozen=True):
+    """A request to change the voters, which is answered when its log `entry` is committed or lost."""
+
     entry: Position
     origin: Origin
     incoming: Incoming
@@ -68,7 +71,8 @@ class AdminRequests:
         self._announced_coordinator = ""
         """The coordinator in the latest announcement on the topic `servers`."""
         self._is_announced_by_outsider = False
-        """Whether the latest announcement cannot be from one of our voters."""
+        """Whether the latest announcement cannot be from one of our voters: it has no epoch, or names another server.
+        An external server that shares our proxy may announce itself too, and `status` then warns about that."""
         self.started_at = 0.0
 
     def on_announcement(self, announcement: Announcement) -> None:
@@ -88,6 +92,7 @@ class AdminRequests:
             self._start_change(origin, incoming, request, now)
             return True
         data = self._reply_data(incoming, origin, now)
+        # These three services belong to the reference, so the client has connected to the wrong port.
         is_for_name_server = incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat")
         if data is None and is_for_name_server:
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
@@ -104,6 +109,7 @@ class AdminRequests:
         for change in self._pending_changes:
             is_in_log = self._log.matches(change.entry)
             is_committed = is_in_log and self._replica.commit_index >= change.entry.index
+            # Replacing a voter takes two entries, and `change.entry` is only the first. The reply waits for both.
             if is_committed and not self._membership.is_replacing:
                 self._answer(change.origin, change.incoming, {"status": "OK", **self.members()})
             elif not is_in_log or not self._replica.is_coordinating:
@@ -175,8 +181,12 @@ class AdminRequests:
         return status | self._replication_status(now) | self._berkeley.status(now)
 
     def _displayed_role(self) -> str:
-        """A new voter is shown as a learner until the cluster can rely on it (replication.md M5), because people wipe
-        the next server as soon as they read "follower"."""
+        """Return our role for `status`.
+
+        A new voter is shown as a learner until the entry that adds it is committed (M5). Somebody who replaces disks
+        one by one wipes the next server as soon as this one says "follower". Before that commit, this could cost the
+        majority.
+        """
         replica = self._replica
         is_joining = replica.role is Role.FOLLOWER and not self._membership.is_committed_voter
         return replica.role.value if replica.is_voter and not is_joining else "learner"
@@ -241,7 +251,8 @@ class AdminRequests:
         return {"status": "OK", **self._berkeley.status(now)}
 
     def _silencing_rule(self, origin: DirectOrigin, source: str) -> str:
-        """Return the rule by which the teacher has silenced the sender, or an empty string if there is none."""
+        """Return the key of the refusal if the teacher has muted the sender's computer or closed the class, or else an
+        empty string."""
         # Somebody with the key can run a server, so the teacher's decisions could not stop them anyway.
         return "" if origin.trusted else silencing_rule(self._chat.tables, source)
 

@@ -17,11 +17,11 @@ from coreto.core.server.requests import RequestTable
 from coreto.wire.log import EPOCH_ZERO
 
 APPLY_MAX = 4096
-"""Maximum entries applied in one iteration."""
+"""Maximum entries applied in one iteration of the server's loop, so that a long backlog does not delay heartbeats."""
 
 
 class Applier:
-    """Leads from a committed entry to the changed tables, the reply and the publication."""
+    """Applies each committed entry to the tables. On the coordinator, also sends its reply and publishes it."""
 
     def __init__(
         self,
@@ -54,13 +54,16 @@ class Applier:
         replica = self._replica
         applied = self._apply_entries() if has_entries else []
         if replica.is_rebuilding and (not has_entries or self._chat.applied >= replica.commit_index):
-            replica.is_rebuilding = False  # the discarded tables are complete again
+            # After damage, the tables were emptied and filled again from the log. They have caught up now.
+            replica.is_rebuilding = False
         if applied:
             if replica.is_coordinating:
                 self._answer(applied)
+            # Reads and held writes may have waited for these entries.
             self._requests.resume(now)
         elif is_busy:
             return
+        # We have just become the coordinator: announce that, once for each epoch.
         if replica.is_established and self._announced_epoch != replica.epoch:
             self._announced_epoch = replica.epoch
             self._heartbeats.announce_coordinator(now)
@@ -83,6 +86,8 @@ class Applier:
         return applied
 
     def _answer(self, applied: list[AppliedEntry]) -> None:
+        """Answer the writes of these entries, and the brokers that wait for the registration of a session. The journal
+        records the first successful write of each epoch, which shows when the chat worked again."""
         first_success = self._requests.answer(applied)
         if first_success:
             self._replica.reports.acknowledged(self._replica.epoch, first_success)

@@ -3,7 +3,8 @@
 There is one disk write at a time. Changes that arrive meanwhile go into the next one. There are two kinds of changes:
 
 - *Primary changes* are part of every write: log entries, persistent values (for example a promise), and the pages of a
-  snapshot. They are *urgent*, so they begin a write at once.
+  snapshot. They are *urgent*, so they begin a write at once. Only if NATS keeps the log (`is_streamed`) may they wait
+  too, as long as no message waits for them.
 - Rows of the derived tables can wait, because after a restart the server gets them again by applying the log.
 
 With the default settings, rows join a write that happens anyway once 500 entries have been applied (`flush_entries`).
@@ -73,6 +74,7 @@ class DiskWriter:
         self._is_writing = True
         number = self._outbox.next_write_number
         rows: tuple[TableWrite, ...] = ()
+        # With no changed rows at all, the checkpoint is taken anyway: it is cheap, and stores the commit index.
         rows_can_wait = 0 < unwritten_entries < self._flush_entries and not is_overdue
         if not rows_can_wait:
             rows = self._take_checkpoint(number, commit, published)
@@ -93,7 +95,7 @@ class DiskWriter:
 
     @property
     def has_urgent_changes(self) -> bool:
-        """Whether something may be urgent, so that `write` should be called: a primary change, or a waiting message."""
+        """Whether `write` should be called soon: there is a primary change, or a message waits for the disk."""
         outbox = self._outbox
         return (
             self._log.has_writes

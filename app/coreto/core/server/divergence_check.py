@@ -1,7 +1,8 @@
 """Halts a server whose tables differ from those of the majority (replication.md §10, N6).
 
-The same log must produce the same state on every server. Followers send their latest state hash with each reply to an
-APPEND, and each APPEND has the hash that a majority has agreed on (`StateHashes`).
+The same log must produce the same state on every server. So followers send their latest state hash with each reply to
+the coordinator. The coordinator finds the hash that a majority has (`StateHashes`), and sends this *agreed* hash with
+each APPEND, its message with entries or its heartbeat.
 
 A server with a different hash has applied an entry wrongly, because of a bug or faulty memory. It halts without
 changing its files. But a server that has copied its tables from another (a snapshot) is *unverified* until it has an
@@ -49,12 +50,14 @@ class DivergenceCheck:
     def verify(self, agreed: IndexedStateHash, *, is_disputed: bool) -> bool:
         """Halt and return False if our state contradicts the agreed hash.
 
-        Raise `WrongTablesError` instead if our state is unverified, and either contradicts it or `is_disputed`.
+        `is_disputed`: whether voters have different hashes at a later index, and no majority decides. If our state is
+        unverified, raise `WrongTablesError` in either case, which makes the driver rebuild our tables.
         """
         differs = self.hashes.contradicts(agreed)
         if self.hashes.is_unverified:
             if self.hashes.confirm(agreed):
-                self._outbox.set_persistent("is_copy", (0,))  # the key under which `is_unverified` is stored
+                # Store that we are verified. `is_copy` is the key on disk for `is_unverified`.
+                self._outbox.set_persistent("is_copy", (0,))
             elif differs or is_disputed:
                 raise WrongTablesError("disputed")
         elif differs:

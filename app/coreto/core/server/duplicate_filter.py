@@ -1,7 +1,11 @@
 """Drops a request that the network has delivered twice (replication.md §7).
 
-If the first delivery was refused, the client knows that nothing was stored. So the second one must not be stored
-either. A client's own retries are another matter: the chat recognises those when it applies them.
+Suppose that we refuse a write because there is no coordinator, and the client is told that nothing was stored. If the
+network delivers the same message again after the election, storing the write would make that reply false. So brokers
+and followers number their messages, and we accept each number once.
+
+A retry by the client or the broker is a new message with a new number, and passes this filter.
+`core.chat.deduplication` makes sure that it takes effect only once.
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """The HELLO handshake: a server that starts proves that its disk is not an old copy (replication.md §3, D6).
 
-An old copy has forgotten promises and acknowledged entries, and could break them. So each time a server starts, it
-sends every voter a HELLO with the state of its disk. The voter compares it with the state that it remembers
-(`PeerMemory`). If the voter remembers more than the disk has, the server that sent the HELLO halts. A server takes part
-in elections only after a majority of the voters has accepted its HELLO.
+A server on an old copy of its disk has forgotten its latest votes (promises) and the entries that it acknowledged. It
+could vote twice, or help to lose a committed entry. So each time a server starts, it sends every voter a HELLO with the
+state of its disk. The voter compares it with the state that it remembers (`PeerMemory`). If the voter remembers more
+than the disk has, the server that sent the HELLO halts. A server takes part in elections only after a majority of the
+voters has accepted its HELLO.
 """
 
 from __future__ import annotations
@@ -53,7 +54,11 @@ class HelloHandshake:
 
     @property
     def is_complete(self) -> bool:
-        """Whether a majority of the voters has accepted our HELLO, in our log or in a more up-to-date one."""
+        """Whether a majority of the voters has accepted our HELLO.
+
+        The voters may have changed while we were down, and those in our own log may be gone. So a majority of the
+        voters in a more up-to-date log is enough too.
+        """
         if is_majority(self._accepted_by, self._log.config):
             return True
         newer_config = self._newer_config
@@ -92,7 +97,8 @@ class HelloHandshake:
         self._next_hello_at = -inf
 
     def send_to_candidate(self, candidate: str) -> None:
-        """Send HELLO to a candidate whom we may not promise yet. Its reply shows whether the voters have changed."""
+        """Send HELLO to a candidate, in place of our vote, which we may not give before the handshake is complete. The
+        candidate's reply lists its voters, which we may not know yet."""
         self._outbox.send(candidate, self._hello)
 
     def on_hello(self, hello: Hello) -> None:
@@ -117,7 +123,8 @@ class HelloHandshake:
         if reply.accepted:
             self._accepted_by.add(reply.sender)
             return None
-        # If the peer remembers no promise of ours, it only remembers a later incarnation of this server.
+        # Both are keys of `texts.error_sentences`. `older_copy` names the epoch and the entries that our disk lacks.
+        # `older_life` is for a peer that remembers no promise of ours, but only a later start of this server.
         code = "older_copy" if reply.promised.counter else "older_life"
         return Sentence(code, {"epoch": reply.promised.counter, "count": reply.match})
 

@@ -1,9 +1,11 @@
 """Tells the broker and the reference that this server is alive, and whether it is the coordinator.
 
-The broker receives READY at regular intervals, and immediately when the coordinator changes. The heartbeats between
-servers are APPEND messages, which this module does not send.
+The heartbeat to the broker is the message READY. It leaves ten times a second, and at once when our role or the epoch
+changes. The reference first gets a request for our rank, and then a heartbeat every second. The heartbeats between
+servers are APPEND messages, which `core.consensus` sends.
 
-An idle server sends READY less often, to save processor time.
+A server is *idle* if its READY has had the same content for a few seconds. It then sends READY less often, to save
+processor time.
 """
 
 from __future__ import annotations
@@ -21,10 +23,12 @@ from coreto.wire.log import Epoch
 from coreto.wire.services import Heartbeat, RankRequest
 
 IDLE_READY_INTERVALS = 2.5
-"""Heartbeat intervals between two READYs of an idle server."""
+"""Minimum time between two READYs of an idle server, in multiples of `Settings.heartbeat`. The heartbeats between
+servers wake it once in each interval, so READY leaves with every third one."""
 IDLE_WAKE_INTERVALS = 1.2
-"""Heartbeat intervals after which an idle server wakes up by itself. Usually a heartbeat between the servers wakes it
-earlier. After a longer sleep it would believe that it was suspended (E6)."""
+"""An idle server wakes up by itself after this time, in multiples of `Settings.heartbeat`. Usually a heartbeat between
+the servers wakes it earlier. It must not sleep much longer, because `Node.wake` takes a long gap for a suspension of
+the process (E6)."""
 
 
 class Heartbeats:
@@ -46,7 +50,8 @@ class Heartbeats:
         self.is_registered = False
         """Whether the reference has given us a rank since we started."""
         self.was_served = False
-        """Whether a broker has sent us a request."""
+        """Whether a broker has sent us a request since we started. READY says so, because a restarted broker prefers
+        the cluster that it served before (`broker.served_cluster`)."""
         self._last_tick_at = -inf
         self._next_ready_at = -inf
         self._next_reference_at = -inf
@@ -136,7 +141,8 @@ class Heartbeats:
         if not self.is_registered:
             return RankRequest(identity.name, address, identity.replica, self.rank, cluster=identity.cluster)
         is_coordinator = self._replica.role is Role.COORDINATOR
-        # The reference lists no new server from a machine that the teacher has silenced.
+        # The reference has no log, so the coordinator tells it which computers the teacher has muted. It then lists no
+        # new external server from those.
         silenced = silenced_machines(self._chat.tables) if is_coordinator else ()
         return Heartbeat(
             identity.name,

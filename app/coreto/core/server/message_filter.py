@@ -1,6 +1,11 @@
 """Decides which messages from other servers a server handles at all.
 
-For example, a message with a lower incarnation than its sender's latest was sent before a restart.
+Every message names its cluster, the replica id of its receiver, and the *incarnation* of its sender, which counts the
+sender's starts. Three kinds of messages are dropped:
+
+- One from another cluster, whose log has nothing in common with ours.
+- One for another replica id, such as the server that ran at our address before its disk was wiped.
+- One with a lower incarnation than we have seen from its sender. It was sent before a restart, and delayed.
 """
 
 from __future__ import annotations
@@ -42,7 +47,9 @@ class MessageFilter:
     def _check_incarnation(self, message: PeerMessage) -> bool:
         """Return whether a message was sent after its sender's last restart. Record a restart that is new to us."""
         if isinstance(message, Hello):
-            return True  # a HELLO with an old incarnation shows a restored disk, and must be answered (`PeerMemory`)
+            # A server sends HELLO when it starts. An old incarnation in it means that its disk was restored from an old
+            # copy, and it must get our reply, which halts it (`PeerMemory`).
+            return True
         latest_incarnation = self._incarnations.get(message.sender, 0)
         if message.incarnation < latest_incarnation:
             return False

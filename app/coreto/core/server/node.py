@@ -9,9 +9,10 @@ A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicate
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
 
-Under load, most input is *routine*: it only passes entries on. A *busy* server, one that gets much of it, runs its
-timers less often (`TimerPause`). An idle server is *quiescent*: while nothing but the same heartbeats arrive, it skips
-the components that have no work.
+Two shortcuts save processor time (`TimerPause`); a first reading can skip every line with `_pause`. Writes, APPENDs and
+their acknowledgements are *routine* input, unless they change a role, an epoch or the voters. A *busy* server gets much
+routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server gets nothing but the same
+heartbeats, and skips the components that have no work.
 """
 
 from __future__ import annotations
@@ -96,11 +97,13 @@ from coreto.wire.timestamps import as_clock
 NONCE_MAX = 2**52
 """Maximum of the random number that a server gets each time it starts."""
 SUSPENSION_SHARE = 0.25
-"""A gap between two iterations that is longer than this share of `suspect_min` means that the process was suspended."""
+"""A gap between two iterations that is longer than this share of `suspect_min` (0.2 s by default) means that the
+process was suspended. Heartbeats wake a running server more often than that."""
 
 
 class Node:
-    """One server of the cluster. Creating it, and any input, may raise `WrongTablesError`."""
+    """One server of the cluster. Creating it, and any input, may raise `WrongTablesError` if its derived tables are
+    damaged; the driver then discards them, and creates a new `Node`."""
 
     def __init__(self, stored: StoredState, log: LogView, tables: TableView, environment: Environment) -> None:
         self.identity = stored.identity
@@ -213,7 +216,8 @@ class Node:
         self.lamport.receive(message.clock)
         replica = self.replica
         message_type = type(message)
-        # Hot path: this tuple is written out twice, to save two calls for each message.
+        # A message that changes any of these is not routine. Hot path: the tuple is written out twice, to save two
+        # calls for each message.
         state_before = (replica.role, replica.coordinator, replica.promised, self.log.config)
         self._outbox.cause = message
         try:
@@ -268,8 +272,8 @@ class Node:
     def on_reference(self, data: dict[str, Any], now: float) -> None:
         """Handle a reply of the reference.
 
-        The reference may be another group's program, and anybody can send it requests. So it can halt this server only
-        before it has given it a rank (M7).
+        The reference may be another group's program, and anybody can send it requests. So we obey its "you belong to
+        another cluster" only until it has given us a rank (M7). It cannot halt a server that is running.
         """
         self._pause.end()
         self.lamport.receive_external(as_clock(data.get("clock")))
@@ -327,7 +331,8 @@ class Node:
             self._joiner.leave()
 
     def write_rest(self, now: float) -> None:
-        """Write the changes that may usually wait. Call this last, before a normal shutdown."""
+        """Write the rows of the derived tables that are only in memory, so that the next start need not apply their
+        entries again. Call this last, before a normal shutdown."""
         if not self._is_halted:
             self._writer.hurry()
             self._write_to_disk(now)
@@ -385,7 +390,8 @@ class Node:
             self._halt(Sentence(self._joiner.refusal, {"name": self.identity.name}))
 
     def _stay_quiescent(self, now: float) -> bool:
-        """Run the only timers of a quiescent server. Return False if that state is over, so that all must run."""
+        """Run the few timers that a quiescent server needs. Return False if it is no longer quiescent, so that the
+        caller must run all timers."""
         self._pause.end_quiescence_if_due(now)
         if self.replica.lacks_quorum(now):
             self._pause.end()
@@ -480,7 +486,8 @@ class Node:
         self._writer.persisted(number)
         is_snapshot_installed = self.snapshot.persisted(number)
         if is_snapshot_installed:
-            self._is_halted = True  # all that we know of the tables is out of date
+            # The tables on disk were replaced, so our caches of them are wrong. The driver creates a new `Node`.
+            self._is_halted = True
             self._outbox.emit(Reload())
             return
         role_before = self.replica.role
@@ -602,7 +609,9 @@ class Node:
 
     def _on_hello_reply(self, message: HelloReply, now: float) -> None:
         if message.apply != APPLY_VERSION:
-            if not self._handshake.is_complete:  # otherwise a majority has our version, and the sender halts
+            # The sender applies entries by other rules, so one of us must stop. If a majority has accepted us already,
+            # that is the sender. Otherwise we halt.
+            if not self._handshake.is_complete:
                 self._halt(Sentence("other_version"))
             return
         rejection = self._handshake.on_reply(message)

@@ -1,7 +1,8 @@
 """Keeps the addresses of a server's peers, and has the driver connect to them.
 
-An address comes from the configuration in the log, from the reference's list, or from the peer's own HELLO. The
-addresses of voters are stored on disk, so that servers find each other while the reference is down (replication.md §3).
+An address comes from the configuration in the log, from the reference's list, or from the HELLO that a peer sends when
+it starts. The addresses of voters are stored on disk, so that servers find each other while the reference is down
+(replication.md §3).
 """
 
 from __future__ import annotations
@@ -40,6 +41,7 @@ class PeerAddresses:
         self.next_list_at = -inf if self._asks_reference else inf
         """When to ask the reference for its list."""
         self._connected_voters: set[str] = set()
+        """The replica ids of the voters for which we have emitted `Connect`."""
         self._connected_config: Config | None = None
         """Our configuration when `_connected_voters` was last updated."""
         self._connected_candidacy_config: Config | None = None
@@ -47,7 +49,8 @@ class PeerAddresses:
         self._non_voters: dict[str, str] = {}
         """Addresses of servers that are not voters, by replica id."""
         self._advertised: dict[str, str] = {}
-        """The address that each voter has sent us since we started, by replica id."""
+        """The address that each voter has sent us itself since we started, by replica id. The list of servers for
+        clients prefers these."""
 
     def voter_addresses(self) -> dict[str, str]:
         """Return the address of each voter by name; it is empty if it is unknown."""
@@ -57,7 +60,8 @@ class PeerAddresses:
     # Addresses from the configuration.
 
     def connect_voters(self) -> None:
-        """Connect to the voters that are new since the previous call."""
+        """Connect to the voters that are new since the previous call. This runs with every tick, so it first checks
+        whether any configuration has changed."""
         config = self._log.config
         candidacy = self._replica.candidacy
         candidacy_config = candidacy.config if candidacy is not None else None

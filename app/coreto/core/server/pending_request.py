@@ -1,4 +1,7 @@
-"""What a server remembers about a request until it has answered it."""
+"""What a server remembers about a request until it has answered it.
+
+`requests.RequestTable` keeps these records, and moves them between the states.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,8 @@ class RequestState(Enum):
     """What a pending request waits for."""
 
     HELD = "held"
-    """A write waits for a coordinator, or for its admission."""
+    """A write waits for a coordinator. On the coordinator, it waits for the end of a handover, or until
+    `WriteAdmission` can tell whether it is allowed."""
     PROPOSED = "proposed"
     """A write waits until its log entry is applied."""
     FORWARDED = "forwarded"
@@ -28,10 +32,12 @@ class PendingRequest(msgspec.Struct, eq=False):
     """A request that has not been answered yet."""
 
     number: int
+    """Our own number for the request."""
     origin: Origin
     incoming: Incoming
     key: RequestKey | None
-    """The deduplication key, or None if the request did not come through one of our brokers."""
+    """The broker's key, which is the same in all copies of a write. None for a read, and for a write that came to a
+    server's own port, until the coordinator makes one up."""
     deadline: float
     """When the sender stops waiting for the reply."""
     min_index: int
@@ -40,6 +46,7 @@ class PendingRequest(msgspec.Struct, eq=False):
     command: Command | None = None
     """The log entry of a write, once we have proposed it."""
     forwarded_to: str = ""
+    """The replica id of the coordinator to which we have forwarded the request (in the message FORWARD)."""
     forwarded_in: Epoch = EPOCH_ZERO
     """The epoch in which the request was forwarded."""
     forward_number: int = 0
@@ -54,6 +61,8 @@ class PendingRequest(msgspec.Struct, eq=False):
     timer_at: float = 0.0
     """When the timer of the request expires."""
     read_seq: int = 0
-    """For a linear read or a forbidden write: the number that `SharedLog.start_read_index` returned."""
+    """The number that `SharedLog.start_read_index` returned when we asked a majority whether we are still the
+    coordinator. A linear read needs that confirmation, and so does the refusal of a forbidden write
+    (`write_admission`)."""
     read_epoch: Epoch = EPOCH_ZERO
     """For a forbidden write: the epoch to which `read_seq` belongs."""

@@ -1,10 +1,10 @@
-"""Publishes stored messages (replication.md §8, "Publication").
+"""Sends each committed chat message to the subscribers, through the proxy (replication.md §8, "Publication").
 
-Only the coordinator publishes, in log order. The entries of earlier coordinators are *inherited*. The coordinator
-begins after it has applied all of them and its own noop, because the teacher may have hidden an inherited message. The
-last published index is sent with APPEND and stored on disk, so a new coordinator knows where to continue. It may
-publish some messages again. It goes back at most `REPUBLISH_MAX` entries; subscribers get older messages from the
-history.
+Only the coordinator publishes, in log order. The entries of earlier coordinators are *inherited*. A new coordinator
+begins only after it has applied all of them, because a later one may be the teacher's decision to hide an earlier one.
+The coordinator tells its followers the last published index, and all store it on disk, so a successor knows where to
+continue. That index may lag, so the successor may publish some messages again. It goes back at most `REPUBLISH_MAX`
+entries; subscribers get older messages from the history.
 """
 
 from __future__ import annotations
@@ -39,7 +39,8 @@ class Publisher:
         self._publishes_changes = not context.settings.older_forms
 
     def publish(self, just_applied: Sequence[AppliedEntry]) -> None:
-        """Publish all stored messages that have not been published yet."""
+        """Publish all stored messages that have not been published yet. `just_applied`: the entries that were applied
+        in this iteration, with their outcomes."""
         consensus = self._consensus
         last = self._chat.applied
         if not consensus.is_established or consensus.published_index >= last or last < consensus.noop_position.index:
@@ -47,7 +48,8 @@ class Publisher:
         first = max(consensus.published_index, last - REPUBLISH_MAX) + 1
         first_just_applied = last - len(just_applied) + 1
         has_backlog = first < first_just_applied
-        if has_backlog:  # a new coordinator has not kept the outcomes of the entries that it applied earlier
+        # We applied some of these entries before we became the coordinator, and have not kept their outcomes.
+        if has_backlog:
             for index, seq, topic, entry in sorted(self._inherited_messages(first, last)):
                 self._publish_message(index, seq, topic, entry)
         else:
@@ -69,6 +71,8 @@ class Publisher:
     def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:
         command = entry.body
         assert isinstance(command, Command)
+        # Anybody can subscribe to any topic. So the publication of a private message only says that there is one, and
+        # its receiver fetches it with `history`.
         if isinstance(command, MarkedCommand) and command.is_private:
             user = ""
             text = self._catalogue.sentence("message_private")
@@ -83,6 +87,8 @@ class Publisher:
         )
 
     def _publish_change(self, index: int, entry: Entry, command: ChannelCommand) -> None:
+        """Publish a sentence about a channel's new topic, new name or removal. It is no stored message, so its `seq` is
+        0."""
         user, channel = command.user, command.target
         if is_withheld(self._chat.tables, index, user, command.text):
             return
@@ -96,8 +102,9 @@ class Publisher:
     def _inherited_messages(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
         """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published.
 
-        The log does not say which writes succeeded, so they are looked up among the latest messages of each topic. The
-        topic is the name that the channel has now.
+        The log also has writes that were refused or repeated, and it lacks the `seq`. The table `messages` has just the
+        stored ones. So we read as many of each topic's latest rows as these entries can have added, and keep those
+        whose log index is in the range. The topic is the name that the channel has now.
         """
         entries = dict(self._log.entries(first, last))
         for topic, count in _max_messages_by_topic(entries.values()).items():

@@ -1,8 +1,9 @@
 """Receives the requests of clients, and passes each to the component that answers it (replication.md §7).
 
 A request arrives in one of three ways: from the broker, from a follower that forwards it, or at the server's own port.
-It is dropped if it was sent to an earlier incarnation of this server, or if the network has delivered it before.
-`AdminRequests` answers the requests about the server itself, and `RequestTable` those about the chat.
+In the first two cases it is dropped if the network has delivered it before (`DuplicateFilter`). It is also dropped if
+it was sent before this server restarted, because the filter has forgotten what arrived then. `AdminRequests` answers
+the requests about the server itself, and `RequestTable` those about the chat.
 """
 
 from __future__ import annotations
@@ -60,6 +61,9 @@ class RequestIntake:
 
     def on_forward(self, message: Forward, now: float) -> None:
         """Handle a request that a follower has forwarded."""
+        # A follower forwards to the coordinator of an epoch. Every epoch that we have led since our start is newer than
+        # the one that was on our disk. So this message was sent before our restart, and we may have answered it
+        # already.
         if message.epoch <= self._promised_at_start:
             # Any epoch that we have led since our start is newer. So this was sent to our earlier incarnation, which
             # may have answered it already.
@@ -71,6 +75,8 @@ class RequestIntake:
 
     def on_direct_request(self, route: Route, incoming: Incoming, now: float, *, trusted: bool) -> None:
         """Handle a request on our own port. `trusted`: whether the sender has the key, or needs none."""
+        # A `session` read must not show an older state than the client has seen. Usually the broker says how new that
+        # is, in `min_index`. Here nobody does, so the coordinator must answer: only it is surely up to date.
         if incoming.level == "session" and incoming.min_index == 0 and incoming.service != "status":
             # None of our brokers knows what this client has seen, so only the coordinator is surely up to date.
             incoming.level = "linear"
@@ -81,14 +87,17 @@ class RequestIntake:
     ) -> None:
         if not incoming.is_write and self._admin.try_answer(origin, incoming, now):
             return
-        if incoming.service != "status":  # an open screen must not speed up the clock rounds
+        # Every ten requests bring the next clock synchronisation forward. `status` does not count, because an open
+        # prompt or page asks for it all the time.
+        if incoming.service != "status":
             self._berkeley.count_request()
         self._requests.add(origin, incoming, key, time_limit, min_index, now)
 
     # Sessions of brokers.
 
     def on_register_session(self, message: RegisterSession, now: float) -> None:
-        """Propose a session, unless we have done so already. The broker repeats its request until it has an id."""
+        """Append the entry that opens a broker's session, unless we have done so already. The broker repeats its
+        request, with the same `nonce`, until it has the session's id: the index of that entry."""
         if not self._consensus.accepts_commands or message.nonce in self.pending_sessions.values():
             return
         index = self._consensus.propose(now, [session_command(message.nonce)])

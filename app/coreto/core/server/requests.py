@@ -1,11 +1,15 @@
 """The pending requests of a server. Each gets exactly one reply (replication.md §7, §8).
 
-Replies must be true. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
+The broker may send *copies* of one write to several servers, and tells the client "not stored" only if all were
+refused. So replies must be true. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
 `no_coordinator`, `overloaded` and `bad_request` are *definite* refusals: this copy of the request is not in the log and
 never will be. Once a write may be in the log, the only possible replies are `ok`, `refused` and `unknown`.
 
     a write   HELD (no coordinator, or not admitted yet)  ->  PROPOSED (on the coordinator) or FORWARDED  ->  reply
     a read    READING (our state is too old)  ->  reply, or FORWARDED if that lasts too long
+
+A write is *admitted* when the coordinator has checked it against the teacher's decisions and the owners of names
+(`write_admission`). A follower passes a request to the coordinator in the message FORWARD.
 """
 
 from __future__ import annotations
@@ -40,7 +44,7 @@ FINAL_CODES = frozenset({"ok", "refused"})
 LOST_SESSION = "lost_start"
 """Code for a broker whose session the chat no longer knows. The broker must register a new one."""
 INCARNATION_SHIFT = 32
-"""A request number has the incarnation above this many bits, and a counter below."""
+"""A request number is `incarnation << INCARNATION_SHIFT` plus a counter, so the numbers rise with each restart."""
 
 
 def session_command(label: str) -> Command:
@@ -115,7 +119,8 @@ class RequestTable:
             return
         is_refused_write = request.incoming.is_write and reply.code in DEFINITE_REFUSALS
         needs_other_coordinator = reply.code in ("no_quorum", "no_coordinator")
-        # If an earlier coordinator may have logged this write, the refusal is not the whole truth. So try again.
+        # Hold the write for the next coordinator in two cases. This one has lost its role or its majority, and another
+        # may succeed. Or an earlier coordinator may have logged the write, so passing on "not stored" could be false.
         if is_refused_write and (needs_other_coordinator or request.may_be_in_log):
             request.refused_by = (request.forwarded_to, request.forwarded_in)
             if not request.may_be_in_log and not self._has_other_copy_in_flight(request):
@@ -154,7 +159,8 @@ class RequestTable:
         return command
 
     def _fail_ignored(self, request: PendingRequest, session_id: int) -> None:
-        """Answer a write with an error, because the chat has ignored its entry: a late copy, or an unknown session."""
+        """Answer a write whose entry was committed but had no effect, because it was a late copy or its session is
+        unknown (rule 1 in `core.chat.deduplication`)."""
         is_session_known = self._chat.tables.get("starts", (session_id,)) is not None  # "starts" has the sessions
         if is_session_known:
             self._fail(request, "unknown")
@@ -203,6 +209,7 @@ class RequestTable:
         """Handle the requests whose timer has expired."""
         for number in self._timers.pop_expired(now):
             request = self._pending.get(number)
+            # Timers are never cancelled, so this one may be outdated.
             if request is None or request.timer_at > now:
                 continue
             if request.state is RequestState.READING and now < request.deadline:
@@ -231,7 +238,8 @@ class RequestTable:
                 self._admit(request, now)
         elif self._consensus.is_coordinating:  # during a handover
             self._hold(request, now)
-        elif isinstance(request.origin, PeerOrigin):  # a request is forwarded only once
+        elif isinstance(request.origin, PeerOrigin):
+            # A follower took us for the coordinator. We do not forward its request again, so it cannot go in circles.
             self._fail(request, "no_coordinator")
         elif self._remote_coordinator() and not self._was_refused(request) and _is_safe_to_repeat(request):
             self._forward(request, now)
@@ -273,7 +281,8 @@ class RequestTable:
         try:
             is_admitted = self._admission.admit(request, now)
         except RefusalError as refusal:
-            # For the broker it is like a malformed request: this copy is not in the log, and it sends no other.
+            # The client reads "refused". The broker gets the code "bad_request", which tells it that this copy is not
+            # in the log, and that another server would refuse it too.
             self._reply(request, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
             return
         if is_admitted:
@@ -308,9 +317,10 @@ class RequestTable:
             self._proposed.update(requests_by_index)
 
     def _next_own_key(self) -> RequestKey:
-        """Create a deduplication key for a write that arrived without one."""
+        """Create a deduplication key for a write that came to a server's own port, and so has none from a broker."""
         self._own_seq += 1
-        # The write is proposed only once, so the key counts it as answered already.
+        # No copy of this write will follow, so its outcome need not be stored. A `first_unanswered` above `seq` says so
+        # (see `RequestKey.is_from_broker`).
         return RequestKey(self._own_session_id, self._own_seq, first_unanswered=self._own_seq + 1)
 
     def _fail_proposals(self) -> None:

@@ -1,13 +1,15 @@
 """Gets a snapshot of the derived tables, instead of applying a long log entry by entry (replication.md §10).
 
-The log itself arrives as always, by APPEND, because it is the history of the chat. But a follower that is far behind
-does not apply it. It asks its coordinator for the tables (N1). The follower stores their pages beside its own tables.
-The last page names the entry after which the tables have this state. When that entry is on our disk and committed, and
-our log has the sender's chain hash there, one transaction puts the new tables in place (N4). Then the server starts
-again from its disk, and applies the rest of the log.
+The log itself arrives as always, because it is the history of the chat. But a follower that is far behind does not
+apply it. It asks its coordinator for the tables (N1). They come in *pages* of rows, and each page in one or more
+messages, its *parts*. The follower stores the pages beside its own tables. The last page names the entry after which
+the tables have this state. When that entry is on our disk and committed, and our log has the sender's chain hash there,
+one transaction puts the new tables in place (N4). Then the server starts again from its disk, and applies the rest of
+the log.
 
-A snapshot saves processor time, but adds to the bytes of the log. So the follower first lets entries pile up for a
-moment. If few arrive, the link is slower than the processor, and the follower applies them as they come.
+A snapshot saves processor time, but adds to the bytes of the log. So the follower first *measures* the network: it
+stops applying for a moment, and counts the entries that arrive. If they are few, the network is slower than the
+processor, and the follower applies them as they come.
 
 Until that one transaction, the old tables are untouched. So after any failure the server can drop the pages and apply
 the log (N5).
@@ -39,7 +41,8 @@ PAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum bytes of one page. A usual page is one part."""
 RESEND_INTERVAL_MIN = 0.25
 RESEND_INTERVAL_MAX = 4.0
-"""The range of the seconds until a request is repeated. A repeated request only asks whether the part was sent (N3)."""
+"""The range of the seconds until a request is repeated. The sender answers a repeated request with the short
+`SnapshotSent`, and sends the part again only once we report it lost (N3)."""
 PROGRESS_TIMEOUT = 15.0
 """Seconds without progress after which we give up."""
 FORMER_COORDINATOR_TIMEOUT = 1.0
@@ -136,6 +139,7 @@ class SnapshotReceiver:
     def on_part(self, part: SnapshotPart, now: float) -> None:
         """Verify the next part, and have its page stored once that is complete."""
         download = self._download
+        # While the previous page waits for the disk, there is no room for another. The part is asked for again later.
         if download is None or download.end is not None or self.write is not None:
             return
         if (part.sender, part.transfer, part.number) != (download.source, download.transfer, download.number):
@@ -159,8 +163,8 @@ class SnapshotReceiver:
         download.progress_timer.on_progress(now)
 
     def on_sent(self, message: SnapshotSent, now: float) -> None:
-        """The sender says that it has sent the part that we await. The part should have arrived before this message,
-        so it may be lost; `pending_part` then makes the request due again (N3)."""
+        """Handle the sender's notice that it has sent the part that we await. Messages arrive in order, so that part is
+        lost, and `pending_part` makes the request due again (N3)."""
         download = self._download
         if download is None or (message.sender, message.transfer) != (download.source, download.transfer):
             return
@@ -225,7 +229,9 @@ class SnapshotReceiver:
         self.write = None
         if write is not None and write.install:
             self._install_write_number = number
-            self._outbox.set_persistent("is_copy", (1,))  # unverified, until a majority has our state hash (N6)
+            # Store that the new tables are unverified, until a majority has our state hash (N6). `is_copy` is the key
+            # on disk for `StoredState.is_unverified`.
+            self._outbox.set_persistent("is_copy", (1,))
         elif write is not None and self._download is not None:
             self._request_part_if_due(self._download, now)
         return write
@@ -254,6 +260,7 @@ class SnapshotReceiver:
         elif index <= self._chat.applied:
             self._give_up("refused", now)
         else:
+            # The last page may not have been written yet.
             rows = self.write.rows if self.write is not None else ()
             self.write = SnapshotWrite(rows=rows, install=(index, end.digest))
 

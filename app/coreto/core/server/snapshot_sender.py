@@ -6,6 +6,9 @@ with all rows that have changed since the page before. When the last table has b
 the present state.
 
 Each table is verified against its checksum as it is read, so a snapshot with a damaged row is never completed.
+
+A *page* is a group of rows that the receiver stores at once. It travels as one *part* (a message), or as several if it
+is large. The receiver (`snapshot_receiver`) asks for one part at a time, so the sender keeps only the latest.
 """
 
 from __future__ import annotations
@@ -44,10 +47,12 @@ class Transfer:
         self._unsent_bytes = memoryview(b"")
         """The bytes of the latest page that have not been sent."""
         self._end: SnapshotEnd | None = None
+        """The log position and the state hash of the whole snapshot, once its last page is made."""
         self.part = SnapshotPart(transfer=transfer, number=-1, body=b"", checksum=0, ends_page=True)
         """The latest part. At first it is an empty one that is never sent, so that the first real part has number 0."""
         self.losses = -1
-        """The `losses` of the latest request that was answered with that part, or -1 if it has not been sent."""
+        """Each request says how often the receiver has found its part lost. This is that count in the request for which
+        we last sent `part`, or -1 if we have not sent it. Only a higher count makes us send it again."""
         self.last_request_at = 0.0
 
     def can_reach(self, number: int) -> bool:
@@ -83,6 +88,8 @@ class Transfer:
             rows.clear()
         pieces += self._read_next_rows()
         if not self._unread_tables:
+            # The last page. Rows and `changes` cover only what was handed to the disk, so add the newer changes that
+            # are still in memory. The snapshot then has exactly the state after the entry `chat.applied`.
             pieces += _encode_changes(chat.tables.unwritten)
             self._end = SnapshotEnd(self._log.position_at(chat.applied), self._log.chain_at(chat.applied), chat.digest)
             self.close()

@@ -24,9 +24,10 @@ class VerifiableLog(LogView, Protocol):
 
 
 class Startup:
-    """Creates the state machine for each incarnation of one running server.
+    """Creates the state machine of a server, at its start and again whenever it must reload from its disk.
 
-    A server begins a new incarnation without ending its process after a repair, a snapshot, or damage in its tables.
+    A server reloads after its log was repaired, a snapshot was installed, or its damaged tables were discarded. The
+    process goes on, but for the other servers each reload is a restart: a new *incarnation*.
     """
 
     def __init__(
@@ -50,7 +51,8 @@ class Startup:
             return self.begin_repair(stored, environment)
         node = Node(stored, self._log, self._tables, environment)
         if self._expects_higher_rank:
-            self._expects_higher_rank = False  # a later incarnation begins alone
+            # Only the first start waits for that server. A reload happens while the others are running.
+            self._expects_higher_rank = False
             node.election.readiness.expect_higher_rank(now)
         node.start(now)
         return node

@@ -18,9 +18,9 @@ from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand
 ENTRIES_MAX = 12
 """Number of entries at the end of the log that a report lists."""
 REPORTS_PER_SECOND = 30.0
-"""The rate of the token bucket for reports about the log. A busy server skips some states of its log."""
+"""Maximum average rate of reports about the log. A busy server skips some states of its log."""
 REPORT_BURST = 100.0
-"""The size of that token bucket."""
+"""Maximum reports in a burst: the size of the token bucket that enforces this rate."""
 
 
 class _TimerReport(NamedTuple):
@@ -109,8 +109,16 @@ class StateReports:
         self._outbox.report(TimerSet(role="server", name=self._name, timer=kind, seconds=seconds, rank=rank, host=host))
 
     def _current_timer(self) -> tuple[str, float]:
-        """Return the kind of the timer, and its deadline. A `heartbeat` timer has a length instead, because every
-        message moves its deadline."""
+        """Return the kind of the timer that is running, and a time:
+
+            "promises"    we are a candidate           when we give up
+            "pre_vote"    our pre-vote is under way    when its round ends
+            "heartbeat"   we follow a coordinator      the length of the election timeout
+            "election"    we know no coordinator       when we start a pre-vote
+            ""            no timer runs                0
+
+        "heartbeat" has a length, because every heartbeat moves its deadline, and would cause a report.
+        """
         replica, election = self._replica, self._election
         if replica.candidacy is not None:
             return "promises", replica.candidacy.expires

@@ -1,4 +1,7 @@
-"""What a server reads from its disk when it starts."""
+"""What a server reads from its disk when it starts.
+
+The driver fills it (`store.server`, or the simulator's disk), and passes it to `Node`.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ class StoredState(msgspec.Struct, frozen=True):
     """The persistent state of a server, apart from its log and its tables."""
 
     identity: ServerIdentity
+    """The server's name and ids, and the number of this start."""
     initial_config: Config
     """The voters with which the cluster began."""
     promised: Epoch
@@ -28,7 +32,8 @@ class StoredState(msgspec.Struct, frozen=True):
     rank: int
     """The server's priority in elections, or 0 if it has none yet."""
     handover_delay: float = 0.0
-    """The waiting time before this server asks for a handover, in seconds, or 0 for the default."""
+    """Seconds for which this server must keep up with a coordinator of lower rank before it asks to take over, or 0 for
+    the default."""
     addresses: tuple[str, ...] = ()
     """Replica id and address of each peer, alternating."""
     peer_memory: tuple[tuple[str, Value], ...] = ()
@@ -37,6 +42,8 @@ class StoredState(msgspec.Struct, frozen=True):
     """If the log is kept in a NATS stream: the number of the last message that the server has read from it, and the log
     index of the last entry in that message. Otherwise None."""
     is_unverified: bool = False
-    """Whether the tables come from a snapshot that the other servers have not confirmed yet (N6)."""
+    """Whether the tables were copied from another server (a snapshot), and no majority has confirmed their state hash
+    yet (N6). Its key on disk is `is_copy`."""
     rebuilds_to: int = 0
-    """The checkpoint of tables that were discarded. Up to this index the server takes no snapshot."""
+    """If damaged or wrong tables were discarded: the last log index that they included. Up to there the server must
+    apply its own log again, and may not copy the tables of another server. Otherwise 0."""

@@ -14,14 +14,16 @@ from coreto.core.chat.tables import CHECKED, Tables
 STEP_ROWS = 1000
 """Maximum rows that one step verifies."""
 STEPS_AT_START = 20
-"""Enough for a chat of about 10,000 messages. The small tables come first, so they are verified in a longer one too."""
+"""Steps that run before the server starts. They verify the whole of a chat of about 10,000 messages. In a longer chat
+they still cover the small tables, such as users and channels, which come first."""
 STEP_SECONDS = 1.0
 """Seconds between two steps."""
 REST_SECONDS = 10.0
 """Seconds between two passes over all tables."""
 STAGGER_SECONDS = 0.3
-"""Seconds between the steps of s1 and those of s2, and so on. Threads that read SQLite at the same time hand the
-interpreter's lock back and forth at each row, which costs more than the reading."""
+"""Seconds between the steps of s1 and those of s2, and so on. Servers may be threads of one process. If they read
+SQLite at the same time, they hand Python's global lock back and forth at each row, which costs more than the
+reading."""
 
 
 class TableScrub:
@@ -29,11 +31,13 @@ class TableScrub:
 
     def __init__(self, tables: Tables, server: str) -> None:
         self._stagger = sum(server.encode()) * STAGGER_SECONDS % STEP_SECONDS
-        """Seconds by which this server's steps come early. They follow from its name, so servers differ in them."""
+        """Seconds by which this server's steps come early. The byte sums of "s1" and "s2" differ by 1, so their steps
+        are `STAGGER_SECONDS` apart."""
         self._tables = tables
         self._cursors: list[TableCursor] = []
         """The tables that this pass has not finished."""
         self._stepped_at = inf
+        """When the latest step was taken, or infinity before the first `tick`."""
         for _ in range(STEPS_AT_START):
             self._step()
             if not self._cursors:

@@ -1,8 +1,9 @@
-"""Tells the coordinator whether it knows what the teacher has decided (replication.md §7, "Moderation").
+"""Makes new writes wait until the coordinator has applied all of the teacher's decisions (replication.md §7, J1).
 
-A *decision* is a log entry of the teacher that, for example, mutes a user. A write is judged by the table `moderation`,
-and then goes to the end of the log. That is right only if every decision in the log has been applied. So writes wait
-for the decisions that this coordinator has accepted itself, and for those in the log that it inherited from earlier
+A *decision* is a log entry that changes who may write: the teacher mutes a user, for example, or a user protects a
+name. The coordinator checks a new write against its tables, and then appends it to the log. Suppose that entry 8 mutes
+Ana, but only 7 entries are applied: her message would pass the check, and become entry 9. So writes wait for the
+decisions that this coordinator has accepted itself, and for those in the log that it inherited from earlier
 coordinators. Without such decisions nothing waits, and an election takes no longer.
 """
 
@@ -16,7 +17,8 @@ from coreto.wire.log import POSITION_ZERO, Command
 DECISION_KINDS = frozenset({"moderate", "protect"})
 """The services, and kinds of commands, that change which writes are allowed."""
 INSPECTED_MAX = 4096
-"""If more inherited entries than this are not applied, writes wait for all of them."""
+"""Maximum unapplied entries that a new coordinator searches for decisions. If there are more, writes wait until all of
+them are applied."""
 
 
 class TeacherDecisions:
@@ -27,11 +29,11 @@ class TeacherDecisions:
         self._log = log
         self._chat = chat
         self._inspected_for = POSITION_ZERO
-        """The first entry (noop) of the epoch for which `_last_decision_index` holds."""
+        """Identifies the epoch in which we last searched the log for decisions: the position of its first entry."""
         self._last_decision_index = 0
         """No decision in the log has a greater index."""
         self.has_queued_decision = False
-        """Whether a decision is about to be proposed."""
+        """Whether a decision has been accepted, but is not in the log yet. `WriteAdmission` sets it."""
 
     def are_applied(self) -> bool:
         """Whether the tables have every decision that a new entry would follow."""

@@ -1,9 +1,9 @@
 """Lets a busy server, and an idle one, skip most of its timers (hot-path.md).
 
-Under load the loop of a server runs thousands of times a second, and nearly all iterations only pass entries on. After
-a series of such routine messages, the timers for elections, members, clocks and heartbeats run only once in
-`PAUSE_SECONDS`. Any other input ends the pause at once. So a timer is at most `PAUSE_SECONDS` late, and only on a busy
-server.
+Under load the loop of a server runs thousands of times a second, and nearly all iterations handle only *routine*
+messages: writes, log entries and their acknowledgements. After a series of those, the server is *busy*, and the timers
+for elections, members, clocks and heartbeats run only once in `PAUSE_SECONDS`. Any other input ends the pause at once.
+So a timer is at most `PAUSE_SECONDS` late, and only on a busy server.
 
 An idle server has the opposite problem. Ten heartbeats a second wake it, and each time it would ask a dozen components
 for their timers and their work. So it becomes *quiescent*: it asks them once for their earliest deadline. Until then,
@@ -15,9 +15,10 @@ from __future__ import annotations
 from math import inf
 
 PAUSE_SECONDS = 0.01
-"""Seconds; a tenth of the time between two heartbeats."""
+"""A busy server runs its timers once in this many seconds: a tenth of the time between two heartbeats."""
 QUIESCENT_SECONDS_MAX = 1.0
-"""Maximum time of quiescence, for the chores that have no deadline."""
+"""Maximum time of quiescence. Some checks report no deadline, such as whether the voters should change, and must still
+run now and then."""
 
 
 class TimerPause:
@@ -27,9 +28,9 @@ class TimerPause:
         """`busy_after`: the timers pause after more routine messages than this in quick succession."""
         self._busy_after = busy_after
         self.is_on = False
-        """Whether the timers pause."""
+        """Whether the server is busy, so that it skips its timers until `until`."""
         self.until = -inf
-        """When the timers must run again, if they pause."""
+        """When a busy server must run its timers again: `PAUSE_SECONDS` after their latest run."""
         self._routine_count = 0
         """Number of routine messages in a row."""
         self._last_routine_at = -inf
@@ -39,7 +40,7 @@ class TimerPause:
         self._quiescent_until = -inf
 
     def on_routine(self, now: float) -> None:
-        """Note a message that only passes entries on."""
+        """Count a routine message. It continues the series if the previous one came less than `PAUSE_SECONDS` ago."""
         self.is_quiescent = False
         continues_series = now < self._last_routine_at + PAUSE_SECONDS
         self._routine_count = self._routine_count + 1 if continues_series else 1
@@ -47,7 +48,7 @@ class TimerPause:
         self.is_on = self._routine_count > self._busy_after and now < self.until
 
     def end(self) -> None:
-        """Let the timers run in this iteration."""
+        """End both the pause and the quiescence, so that the timers run in this iteration."""
         self.is_on = False
         self.is_quiescent = False
         self.until = -inf

@@ -1,4 +1,9 @@
-"""Remembers the writes whose outcome a server does not know yet (replication.md §7, "Copies")."""
+"""Remembers the writes whose outcome a server does not know yet (replication.md §7, "Copies").
+
+The broker may send several copies of one write, all with the same key. Suppose that we have proposed copy 1, and then
+lose our majority. If we answered copy 2 with `no_quorum`, which means "not stored", copy 1 might still be committed. So
+`RequestTable` answers `unknown` in place of such a refusal if the key is listed here.
+"""
 
 from __future__ import annotations
 
@@ -7,15 +12,12 @@ from collections import OrderedDict
 from coreto.wire.log import RequestKey
 
 EXPIRY_SECONDS = 5.0
-"""Seconds after which the key of a write is deleted, even if the result is still unknown."""
+"""Seconds after which the key of a write is deleted, even if the result is still unknown. By then the broker has
+answered the client (`Settings.broker_budget`), and sends no more copies."""
 
 
 class UncertainWrites:
-    """The deduplication keys of writes that might still be committed.
-
-    The server must not refuse any copy of such a write. Otherwise the broker could report that nothing was stored,
-    although another copy is committed later.
-    """
+    """The deduplication keys of the writes that we have proposed or forwarded, and that might still be committed."""
 
     def __init__(self) -> None:
         self._sent_at: OrderedDict[tuple[int, int], float] = OrderedDict()

@@ -1,8 +1,8 @@
 """Decides on the coordinator whether a write may enter the log (replication.md §7, "Moderation").
 
 A write is forbidden if a decision of the teacher rules it out, or if it uses a name that belongs to somebody else. A
-forbidden write leaves nothing in the log. So its refusal is a read of our state, and like a linearizable read it waits
-until that state is known to be current (J2).
+forbidden write leaves nothing in the log. So nothing but our own tables backs its refusal, and they may be out of date.
+Like a linearizable read, the refusal therefore waits until they are known to be current (J2).
 
 For example, we have muted Ana and are then cut off. A new coordinator unmutes her. Our table still forbids her write,
 but a refusal would be false. So we first ask a majority whether we are still the coordinator.
@@ -78,6 +78,8 @@ class WriteAdmission:
             if self._moderation.has_decisions:
                 self._moderation.check(incoming, _write_id(request), now)
         except RefusalError:
+            # The write looks forbidden. But it may be the retry of one that was stored before the ban, and then it must
+            # get the original reply.
             command = command_for(incoming, request.key or RequestKey(0, 0, 0), self._chat, self._log)
             if self._chat.has_outcome(command):
                 return True  # the log answers a retry with the outcome of the earlier attempt
@@ -100,6 +102,7 @@ class WriteAdmission:
             request.read_seq = self._consensus.start_read_index(now)
         if self._chat.applied < request.min_index or not self._consensus.is_read_confirmed(request.read_seq):
             return False
+        # An earlier attempt of this write may have been admitted and not applied yet. Wait for its outcome.
         write_id = _write_id(request)
         return all(_write_id(admitted) != write_id for admitted in self._admitted_writes())
 
