@@ -2,6 +2,7 @@
 
 import ast
 import functools
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from string import Formatter
@@ -12,6 +13,8 @@ from babel.messages.pofile import read_po
 
 ROOT = Path(__file__).parents[2]
 CATALOGUE = ROOT / "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
+CALL, F_STRING = re.compile(r"\bN?_\("), re.compile(r"""\b(f|rf|fr)["']""")
+"""Only a file with both is worth parsing."""
 
 
 def spoken() -> set[str]:
@@ -48,8 +51,10 @@ def hidden(tree: ast.Module) -> Iterator[int]:
 
 def test_no_message_is_inside_an_f_string():
     assert list(hidden(ast.parse("""f"{_('here')}: {there}\""""))) == [1]
-    paths = (ROOT / "app").rglob("*.py")
-    assert not [f"{path.name}:{line}" for path in paths for line in hidden(ast.parse(path.read_text("utf-8")))]
+    sources = {path: path.read_text("utf-8") for path in (ROOT / "app").rglob("*.py")}
+    suspects = {path: text for path, text in sources.items() if CALL.search(text) and F_STRING.search(text)}
+    assert suspects
+    assert not [f"{path.name}:{line}" for path, text in suspects.items() for line in hidden(ast.parse(text))]
 
 
 def test_every_message_has_a_portuguese_translation():
