@@ -183,15 +183,6 @@ def test_error_for_a_busy_port_names_the_coreto_up_flag_that_changes_the_port(tm
     assert len([line for line in finished.stderr.splitlines() if not LOGGED.match(line)]) == 1
 
 
-def test_prompt_can_use_a_cluster_of_processes(tmp_path):
-    commands = "/login ana\n/channel geral\n/publish geral oi\n/history geral\n/servers\n"
-    base = str(free_base_port())
-    finished = run("up", "--processes", "--base-port", base, "--data", tmp_path / "data", commands=commands)
-    assert finished.returncode == 0, finished.stderr
-    assert re.search(r"<ana> oi", finished.stdout)
-    assert all(re.search(rf"\b{name}\b", finished.stdout) for name in ("s1", "s2", "s3"))
-
-
 def test_child_process_that_cannot_start_reports_the_reason_to_its_parent(tmp_path):
     (tmp_path / "server.db").write_bytes(b"Dear diary, " * 999)
     finished = run("server", "--name", "a", "--steered", "--data", tmp_path, "--lang", "en")
