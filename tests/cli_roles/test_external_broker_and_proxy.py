@@ -144,6 +144,7 @@ def test_three_of_our_servers_form_a_cluster_with_an_external_reference(tmp_path
             assert "Traceback" not in role.errors()
 
 
+@pytest.mark.nightly("CI has one server behind an external broker")
 def test_two_of_our_servers_form_a_cluster_behind_an_external_broker(tmp_path, context):
     clients, servers = free_address(), free_address()
     with BareProxy((zmq.ROUTER, clients), (zmq.DEALER, servers)), ProcessCluster(tmp_path, ()) as village:

@@ -173,6 +173,7 @@ def test_restarted_server_waits_for_its_port(new_cluster, connect, tmp_path, mod
     assert connect(address).ask("status")["server"] == "s1"
 
 
+@pytest.mark.nightly("CI has a busy port for each role and for a cluster of threads")
 def test_error_for_a_busy_port_names_the_coreto_up_flag_that_changes_the_port(tmp_path):
     first = free_base_port()
     with socket.create_server(("127.0.0.1", first + 3)):

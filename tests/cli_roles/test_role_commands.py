@@ -80,6 +80,7 @@ def test_endless_bot_stops_after_a_signal(village, tmp_path, number):
     assert "Traceback" not in bot.errors()
 
 
+@pytest.mark.nightly("a second run of the bots")
 def test_second_bot_skips_the_name_of_a_running_one(village, tmp_path):
     flags = ("bot", "--broker", village.frontend, "--prefix", "robo", "--rate", "10")
     first = Role(tmp_path, "robo", *flags)

@@ -29,6 +29,7 @@ def test_unclosed_clients_in_reference_cycles_free_their_sockets(local, ana, roo
     wait_until(lambda: holdings() <= before, "the sockets are closed")
 
 
+@pytest.mark.nightly("interrupts a read once at each of its steps")
 @pytest.mark.filterwarnings("ignore::ResourceWarning")  # pyzmq's, for a socket that was being opened
 def test_ctrl_c_at_any_step_of_a_first_read_loses_nothing(ana, room):
     ana.publish("ana", room, "oi")

@@ -97,6 +97,7 @@ def test_limit_on_work_is_met_at_the_same_seed_however_slow_the_handlers_are():
     assert 0 < last_seed(0) == last_seed(50_000)
 
 
+@pytest.mark.nightly("searches three times; CI repeats a failure of the workers in test_commands.py")
 def test_failure_is_the_same_in_this_process_and_with_any_number_of_workers():
     source = solution_text(
         "majority-election", {"def on_start(self):": "def on_start(self):\n        self.store(epoch=0)"}

@@ -208,6 +208,7 @@ def test_servers_serve_although_every_confirmation_is_lost(servers, tmp_path):
     check_every_server_answers(servers)
 
 
+@pytest.mark.nightly("starts the servers with two designs; CI restarts those of one")
 def test_restarted_servers_print_no_old_confirmation_and_name_the_disk_of_another_design(servers):
     servers.start_all(WORKED_SOLUTION)
     servers.publish("old")
@@ -233,6 +234,7 @@ def test_server_names_each_role_that_does_not_answer(tmp_path):
         assert re.findall(r"`coreto (\w+)", role.output()) == ["broker", "proxy", "reference"]
 
 
+@pytest.mark.nightly("a second cluster of small servers")
 def test_script_starts_everything_restarts_a_server_and_ends_everything(tmp_path):
     base_port = free_base_port()
     command = [PYTHON, "-B", SOLUTIONS / "small_cluster.py", "--base-port", str(base_port)]
@@ -256,6 +258,7 @@ def test_script_starts_everything_restarts_a_server_and_ends_everything(tmp_path
     assert not any(map(accepts, (base_port + offset for offset in (*range(6), 31, 32, 33))))
 
 
+@pytest.mark.nightly("CI kills the servers of the worked solution")
 def test_killing_each_server_in_turn_loses_an_acknowledged_message_of_the_starter(servers):
     servers.start_all(starter_path("replicated-chat"))
     lost, _repeated = lost_and_repeated(servers)

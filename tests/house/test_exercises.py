@@ -16,6 +16,7 @@ from playwright.sync_api import expect
 from tests.support.lenses import go_to_end, tab
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
+from tests.support.variants import marked
 
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```(diff|console|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -80,7 +81,14 @@ def work_through(title, folder):
             assert_shown(expected, output_of(".venv/bin/coreto", folder, typed))
 
 
-@pytest.mark.parametrize("title", [title for title in SECTIONS if title != "A lens"])
+@pytest.mark.parametrize(
+    "title",
+    marked(
+        [title for title in SECTIONS if title != "A lens"],
+        pytest.mark.nightly("starts pytest or a check; CI follows the other recipes"),
+        only=["0:30 Run tests, and break a rule", "A rule of the check"],
+    ),
+)
 def test_exercise_prints_what_the_page_shows(title, tmp_path):
     work_through(title, tmp_path)
 

@@ -253,7 +253,7 @@ def both_wrote(folder, name):
 
 
 @pytest.mark.parametrize(
-    "kind", marked(KINDS, pytest.mark.nightly("the same server in a further language"), but=["python", "c"])
+    "kind", marked(KINDS, pytest.mark.nightly("the same server in a further language"), but=["python"])
 )
 def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(commands, tmp_path, context, kind):
     servers = free_address()

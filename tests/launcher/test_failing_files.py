@@ -104,6 +104,7 @@ def has_replaced_itself(server):
     return status.get("role") == "follower" and status["applied"] == status["last"] > 0
 
 
+@pytest.mark.nightly("waits for a new replica in each round; the next test fails each operation")
 def test_blank_disk(context, disk):
     """Each round waits for a new replica, so only every sixth operation fails here. The next test has all of them."""
     with running(plan()) as cluster:

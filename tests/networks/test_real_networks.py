@@ -119,6 +119,7 @@ def test_learners_join_and_leave_without_an_election(lab):
     wait_until(lambda: learning() == [], "they said that they leave", SETTLED_SECONDS)
 
 
+@pytest.mark.nightly("a further lab; CI moves servers in the simulator, and the first machine in a lab")
 def test_servers_find_each_other_after_their_addresses_have_changed(lab):
     """Two of three servers change together: they run, but have no majority."""
     coordinator = lab.coordinator()

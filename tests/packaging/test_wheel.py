@@ -15,7 +15,10 @@ from tests.support.own_network import machine_network
 from tests.support.ports import free_base_port
 from tests.support.program import environment
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [
+    pytest.mark.timeout(600),
+    pytest.mark.nightly("in CI, the build of the programs installs the package and tries it"),
+]
 
 PIP = ("-m", "pip", "--quiet", "--disable-pip-version-check")
 SECONDS = 120
@@ -58,7 +61,6 @@ def test_installed_wheel_starts_a_cluster(inside, tmp_path, words):
     assert (tmp_path / "coreto").is_dir(), "the data is in the user's folder"
 
 
-@pytest.mark.nightly("CI chats with the installed program, and the build runs the self-test")
 def test_installed_program_passes_its_selftest_in_portuguese(inside, tmp_path):
     finished = call(tmp_path, inside / "coreto", "selftest", "--lang", "pt")
     assert finished.returncode == 0, finished.stdout + finished.stderr
@@ -77,7 +79,6 @@ def contents(wheel):
         return {name: file.read(name) for name in file.namelist()}
 
 
-@pytest.mark.nightly("builds two more packages; CI installs the wheel")
 @machine_network()
 def test_sdist_builds_the_same_wheel(tree, wheel, tmp_path):
     # Not in the checkout, because its folder build/ has the name of the tool.
@@ -97,7 +98,6 @@ def state(folder: Path):
     return {path: path.stat().st_mtime_ns for path in [folder, *folder.rglob("*")]}
 
 
-@pytest.mark.nightly("builds the package once more; CI installs the wheel")
 @machine_network()
 def test_installing_writes_nothing_into_the_build_folder(tree, tmp_path):
     before = state(tree / "build")

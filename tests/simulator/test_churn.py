@@ -91,6 +91,7 @@ def test_server_with_a_damaged_disk_repairs_its_log_and_runs_again(stage, place,
     assert len(stage.logs()) == 1
 
 
+@pytest.mark.nightly("CI replaces every disk in turn")
 def test_server_with_a_new_disk_replaces_its_old_replica(stage):
     """Scenario S11 and M5."""
     victim = stage.follower()
@@ -109,7 +110,7 @@ def test_server_with_a_new_disk_replaces_its_old_replica(stage):
 
 @pytest.mark.parametrize(
     "looks_up_peers",
-    [pytest.param(False, marks=pytest.mark.nightly("CI replaces a disk in one program once")), True],
+    [pytest.param(False, marks=pytest.mark.nightly("CI does the same with machines of their own")), True],
     ids=["one program", "machines of their own"],
 )
 def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers):

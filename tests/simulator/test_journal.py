@@ -46,6 +46,7 @@ def test_monitor_of_real_clusters_accepts_the_journal_of_a_seed(recorded):
     assert violations == []
 
 
+@pytest.mark.nightly("draws and exports a long journal; CI records that of a script")
 def test_journal_of_a_seed_can_be_drawn_and_exported(tmp_path):
     journal = tmp_path / "seed.jsonl"
     finished = run("simulate", "--seeds", "7", "--journal", journal, "--lang", "en")

@@ -90,8 +90,8 @@ def press_ctrl_c(session, is_down):
     "state",
     marked(
         STATES,
-        pytest.mark.nightly("CI types every command with and without a majority"),
-        but=["healthy", "no majority"],
+        pytest.mark.nightly("CI types every command without a majority"),
+        but=["no majority"],
     ),
 )
 def test_every_command_answers(state, tmp_path, monkeypatch):

@@ -29,7 +29,13 @@ def run_among(folder, exercises, *words):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("command", ["up --ephemeral --processes --servers 1", "simulate --seeds 0-1 --jobs 2"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "up --ephemeral --processes --servers 1",
+        pytest.param("simulate --seeds 0-1 --jobs 2", marks=pytest.mark.nightly("a second kind of child")),
+    ],
+)
 def test_children_ignore_the_current_folder(tmp_path, tmp_path_factory, command):
     script = tmp_path_factory.mktemp("bin") / "start.py"
     script.write_text("from coreto.__main__ import program\nif __name__ == '__main__':\n    program()\n")

@@ -58,7 +58,11 @@ def test_cluster_starts_a_text_view_by_default(cluster, context, speak):
     assert_text(context, port(cluster, TEXT), speak(cluster))
 
 
-@pytest.mark.parametrize("how", [(), ("--processes",)], ids=["threads", "processes"])
+@pytest.mark.parametrize(
+    "how",
+    [(), pytest.param(("--processes",), marks=pytest.mark.nightly("CI runs this on threads"))],
+    ids=["threads", "processes"],
+)
 def test_json_view_is_started_on_request(new_cluster, tmp_path, context, speak, how):
     with new_cluster("--ephemeral", "--json-view", *how) as running:
         assert_json(context, port(running, JSON), speak(running))

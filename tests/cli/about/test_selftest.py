@@ -3,6 +3,8 @@
 import argparse
 import json
 
+import pytest
+
 from coreto.cli.about import selftest
 from coreto.net.zap_handler import ZapHandler
 from tests.support.program import run
@@ -20,12 +22,14 @@ def test_selftest_prints_its_checks_and_the_result():
     assert finished.stderr == ""
 
 
+@pytest.mark.nightly("the second language")
 def test_selftest_is_translated_into_portuguese():
     finished = run("selftest", "--lang", "pt", seconds=SECONDS)
     assert finished.returncode == 0
     assert finished.stdout.splitlines()[-1].endswith("funciona nesta máquina.")
 
 
+@pytest.mark.nightly("CI runs the self-test on threads, and the build runs it in the packaged programs")
 def test_selftest_that_runs_servers_as_processes_prints_its_result_as_json():
     finished = run("selftest", "--processes", "--json", seconds=SECONDS)
     assert finished.returncode == 0, finished.stdout + finished.stderr

@@ -22,6 +22,7 @@ def test_bench_publish_starts_its_own_cluster(tmp_path):
     assert plot.read_text("utf-8").startswith("<svg")
 
 
+@pytest.mark.nightly("a further run of the benchmark")
 def test_benchmark_does_not_exceed_the_requested_rate(tmp_path):
     done = run("bench", "publish", "--rate", "50", "--clients", "2", "--window", "20", "--csv", *SHORT, seconds=SECONDS)
     assert done.returncode == 0, done.stderr

@@ -175,6 +175,7 @@ def test_backup_restored_twice_gives_two_clusters(backup, tmp_path):
     assert clusters(tmp_path / "a").isdisjoint(clusters(tmp_path / "b"))
 
 
+@pytest.mark.nightly("a second round of backup and restore")
 def test_a_restored_cluster_can_be_backed_up_and_restored_again(backup, tmp_path, up):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "a")
     ok("backup", tmp_path / "second", "--data", tmp_path / "a")

@@ -37,7 +37,14 @@ def _group_is_gone(pid):
     return False
 
 
-@pytest.mark.parametrize("tell", [os.kill, os.killpg], ids=["the parent", "everybody"])
+@pytest.mark.parametrize(
+    "tell",
+    [
+        os.kill,
+        pytest.param(os.killpg, marks=pytest.mark.nightly("CI signals only the parent, which must end the others")),
+    ],
+    ids=["the parent", "everybody"],
+)
 @pytest.mark.parametrize(
     "number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.nightly("a second signal"))]
 )

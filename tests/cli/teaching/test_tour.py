@@ -30,6 +30,7 @@ def test_tour_prints_its_chapters_and_a_verdict(language, word, tmp_path):
     assert "Berkeley" in (tmp_path / "tour/plot.svg").read_text(encoding="utf-8")
 
 
+@pytest.mark.nightly("a second tour; CI reads its text")
 def test_tour_prints_its_verdict_as_json(tmp_path):
     finished = run("tour", "--json", "--out", tmp_path, seconds=SECONDS)
     assert finished.returncode == 0, finished.stdout + finished.stderr

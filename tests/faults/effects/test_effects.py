@@ -26,14 +26,12 @@ SERVER_ROWS = [row for row in TABLE if not row.targets or set(row.targets) & set
 
 
 def sample_of(rows):
-    """Return one row for each command and variant, and one for each choice of targets.
+    """Return the rows, of which CI runs the first for each command.
 
     A setup changes how a command reaches a role, and not what it does there. So CI runs all rows only on threads.
     """
-    by_command = {(row.command, row.variant): row for row in reversed(rows)}
-    by_targets = {row.targets: row for row in reversed(rows)}
-    sample = [*by_command.values(), *by_targets.values()]
-    further = pytest.mark.nightly("CI runs this row on threads, and its command and its targets in this setup")
+    sample = {row.command: row for row in reversed(rows)}.values()
+    further = pytest.mark.nightly("CI runs this row on threads, and its command in this setup")
     return [pytest.param(row, marks=() if row in sample else further) for row in rows]
 
 

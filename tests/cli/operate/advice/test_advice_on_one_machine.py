@@ -216,6 +216,7 @@ def test_page_is_reached_by_the_commands_that_a_cluster_without_a_prompt_names(d
     wait_for_messages(without.broker)
 
 
+@pytest.mark.nightly("starts a cluster and a server twice; CI has the erasure in test_erase.py")
 def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(data, tmp_path, start, up, call):
     def join():
         cluster = up(["up", "--data", data], base_port=port)

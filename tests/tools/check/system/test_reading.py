@@ -80,12 +80,14 @@ def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
         assert {one.sender for one in verdict.messages} == {line.split()[0] for line in verdict.lines} == {"server-1"}
 
 
+@pytest.mark.nightly("judges the record once more; CI has a correction of a student and of the teacher")
 def test_correction_of_the_group_is_marked_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
     group = GroupResults("g1", system=judge(record))
     assert 'The group corrected the reading itself: election_topic = "chefe"' in tables.remarks(group)
 
 
+@pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")
 def test_correction_that_the_experiments_would_have_needed_asks_for_a_new_run():
     record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}

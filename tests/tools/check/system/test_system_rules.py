@@ -128,7 +128,8 @@ def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maxi
     assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
 
 
-@pytest.mark.parametrize("habits", ["split-start", pytest.param("split-start unheard", marks=further)])
+@further
+@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
 def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
