@@ -32,7 +32,8 @@ def bad(effect: str, source: str, target: str) -> AnyLinkFault:
 
 def with_effects(*effects):
     """Each effect with threads, and the last with processes. `test_fault_effects` has every effect in processes."""
-    cases = [*(("threads", effect) for effect in effects), ("processes", effects[-1])]
+    in_processes = pytest.param("processes", effects[-1], marks=pytest.mark.nightly("CI runs this on threads"))
+    cases = [*(("threads", effect) for effect in effects), in_processes]
     return pytest.mark.parametrize(("kind", "effect"), cases)
 
 
