@@ -4,14 +4,15 @@ A laptop loses the classroom's network for some seconds when its DHCP lease chan
 addresses remain: a VPN, a container bridge, a second card. One of these is used as a fallback, but only until the
 classroom's network is back. That network is recognised by its address, or after a new lease by its interface.
 
-The *chosen* host is our address in the classroom's network (the *room*). The *current* host is the one in use:
+A *host* is an IP address here. The *chosen* host is our address in the classroom's network (the *room*). The *current*
+host is the one in use, which the launcher looks up once a second. The first row that applies decides:
 
 | situation | current host |
 |---|---|
-| the choice was *provisional* (no real network was connected), and now there is one | its address, which is chosen |
+| no real network was connected at the start, and one is now | our address there; it becomes the chosen host |
 | the chosen host is connected | the chosen host |
-| its interface has a new address (a new lease) | the new address, which is chosen |
-| otherwise | a fallback, if there is one; the choice stays |
+| the chosen host's interface has a new address (a new lease) | the new address; it becomes the chosen host |
+| otherwise | a fallback, if there is one; the chosen host stays as it is |
 """
 
 from __future__ import annotations
@@ -38,9 +39,11 @@ class RoomAddress:
         interfaces = own_address.own_interfaces()
         self._current_host = self._chosen_host = host
         self._interface = interfaces.get(host, _UNKNOWN_INTERFACE)
+        """The interface that has, or had, the chosen host."""
         self._is_provisional = False
         self._other_hosts = set(interfaces) - {host}
-        """The addresses of this computer on its other networks."""
+        """The addresses of this computer on its other networks. One of them may serve as a fallback, but is never taken
+        for a new lease."""
 
     def current(self) -> str:
         """Look at the interfaces again, and update the current and the chosen host by the table above. Return the

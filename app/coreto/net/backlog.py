@@ -1,8 +1,13 @@
 """Keeps the messages that a role cannot handle yet: during a pause, a slow write, a repair or a flood.
 
-They should not wait in ZeroMQ's own queue. That has no limit on a socket with heartbeats (see `net.zmtp_heartbeats`) or
-with a throttle (see `net.tcp_throttle`), and a full one can abort the process (architecture.md §5). Each connection has
-its own queue here, and they take turns, so a flood delays only its sender.
+They must not wait in ZeroMQ's own queue. libzmq can abort the process when a limited queue is full (see
+`net.zmtp_heartbeats`), so the queues of our ports have no limit, except on Windows. They would grow until the memory is
+full. The `Selector` therefore moves the messages into a `Backlog`, which has limits, and later hands them out before
+any newer ones.
+
+Each connection has its own queue here, and the queues take turns, so a flood delays only its sender. If a queue gets
+too long, its connection is *throttled*: it can deliver nothing more until the queue has shrunk to half of its limit
+(see `net.tcp_throttle`). On a socket without a throttle, further messages are dropped instead.
 """
 
 from __future__ import annotations
@@ -25,13 +30,15 @@ CONNECTION_BYTES_MAX = 8 * 1024 * 1024
 BYTES_MAX = 64 * 1024 * 1024
 """Maximum memory for the messages of one socket; further ones are dropped."""
 THROTTLED_SHARE = 0.75
-"""The share of that memory in which messages are kept that were on their way when their connection was throttled."""
+"""A throttled connection still delivers the messages that were on their way. They are kept only while the backlog uses
+less than this share of `BYTES_MAX`, so that the rest stays free for the other connections."""
 FRAME_OVERHEAD = 128
 """Bytes of memory that a frame needs besides its content."""
 
 
 def needs_backlog(socket: Socket) -> bool:
-    """Whether ZeroMQ's own heartbeats may cross a socket's connections: ours, or those of any client of a ROUTER."""
+    """Whether a socket must be read even while its role is busy, because its connections may carry ZeroMQ's heartbeats:
+    our own, or on a ROUTER those of any client. With heartbeats, a full queue can abort the process."""
     return socket.type == zmq.ROUTER or bool(socket.heartbeat_ivl)
 
 
@@ -59,7 +66,7 @@ class _Queue:
 
     @property
     def load(self) -> float:
-        """1 at the limit of a connection."""
+        """How full the queue is: 0 if it is empty, and 1 at the limit for one connection."""
         return max(len(self.messages) / MESSAGES_MAX, self.memory_bytes / CONNECTION_BYTES_MAX)
 
 
@@ -83,7 +90,8 @@ class Backlog:
         return self._count
 
     def fill(self) -> None:
-        """Read the messages that have arrived. Return even if a flood goes on, but not before it can be throttled."""
+        """Read the messages that have arrived. Stop after a fixed number, so that a flood cannot keep us here. With a
+        throttle, that number is high enough to bring a flooding connection to its limit."""
         for _ in range(MESSAGES_MAX if self._throttle else QUEUE_MESSAGES):
             if not has_message(self._socket):
                 return
@@ -113,18 +121,22 @@ class Backlog:
             self._throttle.on_overflow(connection.descriptor)
 
     def _bytes_max_for(self, queue: _Queue) -> float:
+        """Return how much memory the whole backlog may use after adding a message to this queue; 0 to drop the
+        message."""
         if self._throttle:
             return BYTES_MAX * THROTTLED_SHARE if queue.is_throttled else BYTES_MAX
         return BYTES_MAX if len(queue.messages) < MESSAGES_MAX else 0
 
     def _content_bytes(self, queue: _Queue) -> int:
-        """Return the bytes that these messages had on the wire, at least. A ROUTER has added their first frames."""
+        """Return a lower bound of the bytes that these messages had on the wire, where each frame has a header of at
+        least 2 bytes. The routing id does not count: it was not sent, but added by our ROUTER."""
         first_sent = 1 if self._is_router else 0
         return sum(len(frame) + 2 for message in queue.messages for frame in message.frames[first_sent:])
 
     def pop_messages(self, limit: int, suspects: set[int] | None) -> list[Frames]:
-        """Return up to `limit` messages, as `receive_all` would have. `suspects`: the connections that may be sending a
-        message that never ends; each one that has delivered a whole message is removed from this set."""
+        """Return up to `limit` messages, one from each connection in turn. `suspects`: the connections that may be
+        sending a message that never ends (see `net.connection_limiter`). Each one that delivers a whole message is
+        removed from this set."""
         messages: list[Frames] = []
         while self._queues and len(messages) < limit:
             connection, queue = self._queues.popitem(last=False)

@@ -1,9 +1,9 @@
 """The one way to cancel an operation: a token, which its requests, waits and sleeps respect (architecture.md §5).
 
-Whoever may want to end an operation makes a `CancelToken`, and runs the operation with `run_cancellable`. The code in
-between passes nothing on. It only waits with the functions of this module, or calls `check` between short waits. These
-raise the token's error once it is cancelled. They respect the tokens that the calling thread runs under, and those
-that they are given. A new thread runs under none.
+A caller that may want to end an operation makes a `CancelToken`, and runs the operation with `run_cancellable`. The
+thread then *runs under* that token, so the token need not be passed down as an argument. The operation only has to wait
+with the functions of this module, or to call `check` between short waits. These raise the token's error once it is
+cancelled. They also accept further tokens as arguments. A new thread runs under no token.
 
     token = CancelToken(make_error=TimeoutError)
     run_cancellable(lambda: sleep(60), token)    # raises TimeoutError as soon as another thread calls `token.cancel()`

@@ -1,4 +1,9 @@
-"""Remembers the address of the computer behind each connection of a ROUTER."""
+"""Remembers the IP address of the computer behind each connection of a ROUTER.
+
+Moderation and rate limits need that address. ZeroMQ attaches it only to the `zmq.Frame` objects that it delivers, while
+the roles work with plain bytes. So the worker calls `register` with the first frame of each message, which is the
+connection's routing id, and a role later looks the address up by that id.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +12,8 @@ from collections import OrderedDict
 import zmq
 
 CONNECTIONS_MAX = 16_384
-"""Maximum connections that are remembered."""
+"""Maximum connections that are remembered. The oldest is forgotten first, and is registered again by its next
+message."""
 _PEER_ADDRESS_PROPERTY = "Peer-Address"
 
 
@@ -15,7 +21,8 @@ class ClientHosts:
     """Addresses of computers, by the routing id of the connection."""
 
     def __init__(self, ignored_address: str = "") -> None:
-        """`ignored_address`: an address that does not count as a computer."""
+        """`ignored_address`: an address for which `address_of` returns an empty string, such as 127.0.0.1 if all
+        clients share it."""
         self._ignored_address = ignored_address
         self._addresses: OrderedDict[bytes, str] = OrderedDict()
 

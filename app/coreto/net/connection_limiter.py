@@ -1,7 +1,8 @@
 """Closes connections that exceed the limits of a port (see `core.proxy.connection_limits`).
 
 ZeroMQ accepts every connection and has no function to close one. But it reports the file descriptor of each new
-connection. If we shut the descriptor down, ZeroMQ closes the connection and frees its memory.
+connection on the socket's *monitor*, a second socket for events. If we shut the descriptor down, ZeroMQ closes the
+connection and frees its memory.
 
 An *endless message* is one whose frames keep arriving, so that ZeroMQ stores them until the memory is full. To find
 one, we *measure* how many bytes each connection has received. A connection that has sent many bytes, but no whole
@@ -10,7 +11,7 @@ message, is a *suspect*; if it goes on, it is closed. How often we measure depen
 | state | when | pause |
 |---|---|---|
 | flooded | a measurement has just seen a flood of bytes | `FLOODED_SECONDS` |
-| resting | only this computer can reach it, and no connection is new or a new suspect | `RESTING_SECONDS` |
+| resting | it is on loopback, and for a while no connection has opened or become a suspect | `RESTING_SECONDS` |
 | usual | otherwise | `MEASURE_SECONDS` |
 
 Only Linux reports how many bytes have been received on a connection. On other systems, endless messages are not
@@ -38,7 +39,8 @@ from coreto.net.sockets import Context, Socket, receive_all
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
 
 OPEN_PORTS = 8
-"""Number of ports that share the limit for open files."""
+"""A port that other computers can reach may use at most one in this many of the process's file descriptors, because a
+cluster has several such ports."""
 FEW_CONNECTIONS = 16
 """A port with fewer connections may use some of the file descriptors that are reserved for the program's own files.
 Otherwise clients that leak sockets on one port would keep the prompt from reaching the reference and the servers."""
@@ -49,16 +51,17 @@ DRAIN_EVENTS = 1000
 MEASURE_SECONDS = 0.1
 """Usual seconds between two measurements of the received bytes."""
 RESTING_SECONDS = 1.0
-"""Seconds between two measurements of a quiet port on loopback. Only programs of this computer reach it, and they could
-fill its memory anyway."""
+"""Seconds between two measurements of a resting port. Only programs of this computer reach it, and they could fill its
+memory anyway."""
 ATTENTIVE_SECONDS = 5.0
-"""A port is not quiet for this long after a connection has opened, or has sent many bytes."""
+"""A port does not rest for this many seconds after a connection has opened, or has become a suspect."""
 SLACK_SECONDS = 0.02
-"""A measurement may be this much earlier or later, so that it needs no wake-up beside those for heartbeats."""
+"""A measurement may be this much earlier or later than its ideal time. So it can usually be done when the thread wakes
+up for a heartbeat anyway."""
 FLOODED_SECONDS = 0.01
 """Seconds between two measurements right after a flood was seen, because ZeroMQ stores all of it meanwhile."""
 MEASURE_COST = 0.0002
-"""Minimum seconds between two measurements, for each open connection."""
+"""Each open connection adds this many seconds to the minimum pause, because a measurement must visit them all."""
 
 _MONITOR_EVENT = struct.Struct("=Hi")
 """The first frame of a monitor's message (zmq_socket_monitor(3)): event, and file descriptor."""
@@ -78,7 +81,8 @@ class ConnectionLimiter:
         computers can reach it."""
         self._is_open = is_open
         self._attentive_until: dict[int, float] = {}
-        """For each connection that is new or busy: when it counts as quiet, in monotonic seconds."""
+        """For each connection, by its file descriptor: until when it keeps the port from resting, in monotonic
+        seconds."""
         self._watched_socket = watched
         self.limits = limits
         self.messages_read = 0
@@ -138,7 +142,7 @@ class ConnectionLimiter:
         return now >= self.next_measurement_at - 2 * self._slack  # from one slack before the ideal time
 
     def _schedule_measurement(self) -> None:
-        """Publish `_planned_at` as `next_measurement_at`, unless there is nothing to measure."""
+        """Set `next_measurement_at` to `_planned_at`, or to infinity if there is nothing to measure."""
         can_measure = len(self.limits) > 0 and sys.platform == "linux"
         is_needed = can_measure or self._closed_endless_message
         self.next_measurement_at = self._planned_at if is_needed else math.inf
@@ -148,8 +152,9 @@ class ConnectionLimiter:
 
         `is_empty`: whether all messages that arrived have been read.
         """
-        # ZeroMQ reads one message of each connection in turn. So after two rounds, every connection that had a whole
-        # message has delivered one, even if the queue never gets empty.
+        # A suspect may be closed only if no whole message of it is still waiting to be read. ZeroMQ delivers one
+        # message of each connection in turn. So after two rounds, every connection that had a whole message has
+        # delivered one, even if the queue never gets empty.
         all_read = is_empty or self.messages_read > 2 * len(self.limits)
         bytes_received = {
             descriptor: total
@@ -195,7 +200,8 @@ class ConnectionLimiter:
 
 
 def default_limits(addresses: Iterable[str], frame_bytes_max: int = FRAME_BYTES_CLIENT) -> ConnectionLimits:
-    """Return the connection limits of a port. `frame_bytes_max`: maximum bytes of a frame."""
+    """Return the connection limits of a port that is bound to `addresses`. `frame_bytes_max`: maximum bytes of a frame.
+    An unfinished message may be twice as long as the longest valid one."""
     unfinished_bytes_max = 2 * max(frame_bytes_max, FRAME_BYTES_CLIENT * FRAMES_PER_MESSAGE)
     # On loopback all connections come from one host, so there is no limit for each host.
     if not has_open_address(addresses):

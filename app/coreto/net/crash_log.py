@@ -42,13 +42,15 @@ class CrashError(ExplainedError):
 
 
 def save_crashes_in(find_file: Callable[[], Path]) -> None:
-    """Give the log a file. Only the program's entry calls this; another program configures `logging` itself."""
+    """From now on, write the records to the file that `find_file` returns. Only Coreto's own program calls this. Inside
+    another program they go to the logger `LOGGER`, which that program can configure."""
     global _find_file
     _find_file = find_file
 
 
 def explain(error: BaseException) -> ExplainedError:
-    """Return an error with a sentence for the user. Log the given one, unless it has such a sentence already."""
+    """Return an error with a sentence for the user. An `ExplainedError` has one already. Any other error is unexpected,
+    and is logged, unless it comes from moving the packaged program."""
     if isinstance(error, ExplainedError):
         return error
     if isinstance(error, ImportError | FileNotFoundError) and has_moved():
@@ -87,7 +89,8 @@ def log_crash(error: BaseException) -> str:
 
 
 def _log_to(file: Path, text: str) -> None:
-    """The file is open only for one record: several processes share it, and Windows cannot rename an open file."""
+    """Append a record to the file. The file is open only during this call, because several processes share it, and
+    Windows cannot rename an open file."""
     import logging.handlers
 
     class Handler(logging.handlers.RotatingFileHandler):

@@ -1,4 +1,8 @@
-"""Waits until file descriptors are readable. On Linux it calls epoll itself, which is faster than `selectors`."""
+"""Waits until file descriptors are readable, for `net.selector`.
+
+On Linux, `DescriptorPoller` calls epoll directly, which is faster than Python's `selectors`. On other systems it is
+another name for `PortablePoller`.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
 """Applies injected network faults to one direction of a link: delays, drops, duplicates and reorders messages.
 
-For each message the table of faults returns a `Delivery`, with one delay for each copy that arrives: none if the
-message is dropped, two if it is duplicated. To reorder, a message is held back until the next one has overtaken it.
+A `Link` (see `net.links`) has one `Lane` for each direction. It puts messages in with `add`, and takes them out with
+`pop_due`. For each message, the table of active faults returns a `Delivery`, with one delay for each copy that arrives:
+none if the message is dropped, two if it is duplicated. To reorder, a message is held back until the next one has
+overtaken it.
 """
 
 from __future__ import annotations
@@ -17,7 +19,8 @@ from coreto.net.sockets import QUEUE_MESSAGES, Frames
 from coreto.wire.message_head import service_of
 
 SEED = "coreto"
-"""Seed of the random numbers, combined with the names of both roles."""
+"""Seed of the random numbers that decide which messages a fault hits. It is combined with the names of both roles, so
+each direction has a sequence of its own, which is the same in every run."""
 DELAYED_MAX = QUEUE_MESSAGES
 """Maximum delayed messages in a direction; further ones are dropped."""
 OVERTAKEN_SECONDS = 0.15

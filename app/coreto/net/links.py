@@ -1,7 +1,9 @@
 """The link from one role to another: a socket through which injected network faults act.
 
-A `Lane` acts on each direction: it delays, drops, duplicates or reorders the messages. One end of the connection does
-this for both directions. Until a fault is injected, messages bypass this.
+Faults such as a partition or a delay are simulated in the program, and not in the real network. A `Link` passes what it
+sends through one `Lane`, and what it receives through another. A lane delays, drops, duplicates or reorders the
+messages. So only one end of a connection needs a link; the other end uses a plain socket. Until a fault is injected,
+messages bypass the lanes.
 """
 
 from __future__ import annotations
@@ -27,7 +29,8 @@ class Link:
         receive: Callable[[Socket, int], list[Frames]] = receive_all,
         on_sent: Callable[[Socket], None] = lambda socket: None,
     ) -> None:
-        """`receive` returns the messages that have arrived on the socket; `on_sent` is called after sending."""
+        """`receive` returns the messages that have arrived on the socket. `on_sent` is called for each message that is
+        put into the socket, so that the worker can check the socket before it waits (see `net.selector`)."""
         self.peer = peer
         self.socket = socket
         self._receive = receive
@@ -68,8 +71,11 @@ class Link:
 
 
 class OutgoingLink(Link):
-    """A link whose socket connects to the peer. For another connection it takes a new socket, because libzmq can abort
-    the process after a `disconnect` (architecture.md §5). Delayed messages stay."""
+    """A link whose socket connects to the peer, and can connect anew if the peer moves or restarts.
+
+    It then opens a new socket and closes the old one, because libzmq can abort the process after a `disconnect`
+    (docs/design/architecture.md §5). The delayed messages in the lanes are kept.
+    """
 
     def __init__(
         self,
@@ -100,7 +106,7 @@ class OutgoingLink(Link):
             self._replace_socket(self._address)
 
     def _replace_socket(self, address: str) -> None:
-        """The unread messages of the old socket are lost."""
+        """Connect a new socket to `address`. The unread messages of the old socket are lost."""
         old_socket = self.socket
         self.socket = self._open_socket(address)
         self._address = address

@@ -1,4 +1,9 @@
-"""Notices that the packaged program has been moved, renamed or replaced since it started."""
+"""Notices that the packaged program has been moved, renamed or replaced since it started.
+
+A packaged program (the executable from `scripts/build`) needs its files long after its start: to import a module, to
+read a lesson, or to start a child process. If a user has dragged its folder elsewhere, that fails in confusing ways.
+With this module, the user gets a `MovedError` that names the cause.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +13,11 @@ from pathlib import Path
 from coreto.texts import ExplainedError, _
 
 _identity_at_start: tuple[int, int] | None = None
-"""None if Coreto runs from its source."""
+"""The size and the modification time of the executable at the start; None if Coreto runs from its source."""
 
 
 class MovedError(ExplainedError):
-    """Raised for what needs a file of a program that is no longer in its place."""
+    """Raised if an operation needs the program's files, and they are not in their place any more."""
 
     def __init__(self) -> None:
         super().__init__(
@@ -42,13 +47,15 @@ def require_unmoved() -> None:
 
 
 def require_folder(folder: Path) -> None:
-    """Raise `MovedError` if a folder of the program has gone with it. Listing that folder would just find nothing."""
+    """Raise `MovedError` if a folder of the program is missing because the program has moved. Without this check, a
+    search in that folder would just find nothing."""
     if not folder.is_dir():
         require_unmoved()
 
 
 def _identity() -> tuple[int, int] | None:
-    """Size and time, because the inode of a file on a USB stick or a network drive may change."""
+    """Return the size and the modification time of the executable, or None if it is missing. Its inode would not
+    identify it, because that may change on a USB stick or a network drive."""
     try:
         status = Path(sys.executable).stat()
     except OSError:

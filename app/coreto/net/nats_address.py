@@ -13,7 +13,8 @@ _ADDRESS = re.compile(
     r"(?P<scheme>nats|tls)://(?:(?P<login>.*)@)?(?P<server>(?:\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::(?P<port>\d{1,5}))?)/?"
 )
 _SEPARATOR = re.compile(r",?\s+|,(?=\w+://)|,$")
-"""A comma that no address follows is part of a password."""
+"""Matches what separates two addresses: white space, or a comma before white space, before `nats://` or the like, or at
+the end. Any other comma is part of a password."""
 
 
 class NatsAddress(NamedTuple):

@@ -1,4 +1,8 @@
-"""Raises the limit for open files and connections. On many systems it is 1,024 at first, but a program may raise it."""
+"""Raises the limit for open files and connections. On many systems it is 1,024 at first, but a program may raise it.
+
+Each connection takes a file descriptor. If clients took them all, the program could not open its own files, and libzmq
+would abort. So the last ones are *reserved*: `net.connection_limiter` closes a new connection that gets one of them.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ def raise_files_limit() -> None:
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (new_limit, hard))
             return
-        new_limit //= 2
+        new_limit //= 2  # the system may allow less than its hard limit says, as macOS does
 
 
 def files_max() -> int:

@@ -1,8 +1,16 @@
-"""Proves that a program belongs to the user who runs the cluster.
+"""Proves that a program belongs to the *owner*: the user who runs the cluster.
 
 On loopback a cluster has no key, and every user of the computer can reach its ports. So the programs of one user share
-a secret that only this user can read. A program proves the secret in the routing id of its connection, which contains a
-nonce and a keyed hash of it. Servers ignore messages from peers on any other connection.
+a secret that only this user can read. A program proves the secret in its *routing id*, the name that it chooses for a
+ZeroMQ connection. The id contains a random nonce, and a hash of the nonce that only somebody with the secret can
+compute. There are two kinds:
+
+| sender | routing id | effect |
+|---|---|---|
+| a server (`new_peer_id`) | "peer", nonce, hash | other servers accept its messages; else they ignore them |
+| a client (`new_routing_id`) | "mine", nonce, hash, machine | it has the rights of the teacher, if `machine` is empty |
+
+`machine` is the address of another computer whose requests the client forwards, as the page does for a phone.
 """
 
 from __future__ import annotations
@@ -15,7 +23,7 @@ from collections.abc import Iterable
 import msgspec
 
 BROKER = "broker"
-"""Stands for the address of the broker in `OwnerSecret.new_peer_id`."""
+"""A server passes this to `OwnerSecret.new_peer_id` in place of an address, to make its proof for the broker."""
 _PEER_ID_PREFIX = b"peer"
 """The prefix of the routing ids from `new_peer_id`."""
 _PART_BYTES = 16
@@ -24,14 +32,11 @@ OWNER_ID_PREFIX = b"mine"
 """The prefix of the routing ids from `new_routing_id`."""
 
 _CLIENT_SCOPE = "window "
-"""Precedes the machine in the hash of a client's routing id, so that this cannot pass for the proof of a server."""
+"""An arbitrary word that is hashed into a client's proof, so that this cannot pass for the proof of a server."""
 
 
 class OwnerSecret(msgspec.Struct, frozen=True):
-    """A secret that the programs of one user share on this computer.
-
-    Programs such as `coreto up` use it to prove to the broker that they belong to the user who runs the cluster.
-    """
+    """The secret that the programs of one user share on this computer. Its `repr` hides it."""
 
     secret: bytes
 
@@ -74,13 +79,14 @@ class OwnerSecret(msgspec.Struct, frozen=True):
         return machine if is_valid else None
 
     def _proof(self, nonce: bytes, address: str) -> bytes:
-        """Return a proof that we know the owner's secret. For a TCP address, the proof is valid only for its port."""
-        # Both ends know the port. On another port, a stolen proof is worthless.
+        """Return the keyed hash of a nonce and of what the proof is for: an address, `BROKER`, or a client's scope."""
+        # Of a TCP address only the port counts, because the two ends may write the host differently. If another user
+        # listens on some port and receives our proof, it is worthless on any other port.
         scope = address.rpartition(":")[2] if address.startswith("tcp:") else address
         return hashlib.blake2b(nonce + scope.encode(), key=self.secret, digest_size=_PART_BYTES).digest()
 
 
 def has_proof(routing_id: bytes) -> bool:
-    """Whether a routing id comes from `OwnerSecret.new_peer_id`, with the secret of any user. Those of the first
-    version of Coreto do not."""
+    """Whether a routing id looks like one from `OwnerSecret.new_peer_id`, with the secret of any user. Servers of
+    Coreto's first version send no such id."""
     return routing_id.startswith(_PEER_ID_PREFIX)

@@ -1,6 +1,8 @@
 """Binds the two ports of a role: one for clients, and one for peers, which requires the cluster key.
 
-The port for peers is always `PEER_PORT_STEP` above the other: 6570 for 5570.
+A server and the reference need two if the cluster has a key, because one ZeroMQ socket cannot accept both connections
+with a key and connections without one (see `net.security`). The port for peers is always `PEER_PORT_STEP` above the
+other: 6570 for 5570.
 """
 
 from __future__ import annotations
@@ -24,7 +26,8 @@ PORT_TRIES = 20
 def bind_port_pair(
     context: Context, addresses: Sequence[str], flag: str, key: ClusterKey, guard: Guard
 ) -> tuple[Socket, Socket]:
-    """Return two bound ROUTERs: one for roles with the key, and one for all other programs.
+    """Return two bound ROUTERs: one for roles with the key, and one for all other programs. An `inproc` address is
+    bound only by the first. For `flag` and `guard`, see `net.sockets`.
 
     Raise `AddressError` if an address cannot be bound.
     """

@@ -1,7 +1,11 @@
 """Splits the frames of a client's message into two parts: the route for the reply, and the request.
 
-from a REQ:     [routing id, b"", request]    the route is (routing id, b"")
-from a DEALER:  [routing id, request]         the route is (routing id,)
+A ROUTER socket puts the sender's routing id in front of each message that it receives. The *route* is all the frames
+before the request. If they are put in front of the reply, it reaches the sender in the form that the sender expects:
+
+    from a REQ:            [routing id, b"", request]           the route is (routing id, b"")
+    from a DEALER:         [routing id, request]                the route is (routing id,)
+    from Coreto's client:  [routing id, number, b"", request]   the route is (routing id, number, b"")
 """
 
 from __future__ import annotations
@@ -44,7 +48,8 @@ def split(frames: list[bytes]) -> tuple[tuple[bytes, ...], bytes]:
 
 
 def _shortest_route(frames: list[bytes], route_length: int) -> tuple[bytes, ...]:
-    """Return only the sender's routing id, and the delimiter if that comes next."""
+    """Return a route for the error reply to a message with too many frames: only the sender's routing id, and the
+    delimiter if that comes next."""
     if route_length >= 2 and frames[1] == DELIMITER:
         return frames[0], DELIMITER
     return (frames[0],)

@@ -3,6 +3,9 @@
 Each command is one line of JSON. A role in a thread receives them on its control socket, a role in a separate process
 on its standard input.
 
+The base class `ControlRequest` makes each command a struct whose `tag` names it in the JSON. `roles.role.Role` carries
+out the commands that all roles share.
+
 `FirstMachine` describes the first machine of a lab. If it gets a new address or is replaced, the servers must *follow*
 it there (docs/design/take-over.md). That has nothing to do with the followers of a coordinator.
 """
@@ -72,15 +75,16 @@ class RecordHeartbeats(ControlRequest, frozen=True, tag="record_heartbeats"):
 
 
 class HoldClockRounds(ControlRequest, frozen=True, tag="hold_clock_rounds"):
-    """Give up the current round of clock synchronization (Berkeley), and begin none for this many seconds; 0 ends the
-    wait."""
+    """Abandon the current round of clock synchronization (Berkeley), and begin no new one for this many seconds. With
+    0, rounds may begin again."""
 
     seconds: float
 
 
 class ReportConfirmed(ControlRequest, frozen=True, tag="confirmed"):
-    """Sent to a server started with `coreto server`, which reports its events to the first machine, when the report
-    with this number has arrived. `time`: when the confirmation was sent, in Unix seconds on the sender's clock."""
+    """A server that was started with `coreto server` sends its events to the first machine, in numbered reports. This
+    confirms that the report `number` has arrived. `time`: when the confirmation was sent, in Unix seconds on the first
+    machine's clock."""
 
     number: int
     time: float

@@ -1,9 +1,9 @@
 """The key of a cluster, and the sockets that require it.
 
-A cluster that listens beyond loopback has one CURVE key pair. Its servers, broker, proxy and reference share it, and
-both ends of a connection prove that they have it (see `zap_handler`). With `ZAP_ENFORCE_DOMAIN`, a socket refuses all
-connections if no handler runs. A program without the secret key cannot take part in replication, pose as a server, or
-publish. A cluster on loopback has no key.
+A cluster that listens beyond loopback has one key pair for CURVE, the encryption and authentication of ZeroMQ. Its
+servers, broker, proxy and reference share it, and both ends of a connection prove that they have it. On the listening
+side, a thread checks each new connection's key (see `zap_handler`). A program without the secret key cannot take part
+in replication, pose as a server, or publish. A cluster on loopback has no key.
 
 The key is required on *inner* connections: between servers, from servers to the broker's backend and the reference, and
 for publishing through the proxy. The ports of the course protocol are open, because course clients have no keys. A
@@ -32,7 +32,7 @@ from coreto.net.zmtp_heartbeats import enable_heartbeats
 from coreto.texts import N_, _
 
 DOMAIN = "coreto"
-"""The ZAP domain of our sockets."""
+"""The name under which our sockets ask `zap_handler` to check a connection (their *ZAP domain*)."""
 PEER_PORT_STEP = 1000
 """If the cluster has a key, the port for peers is this far above the port for clients."""
 PORT_MAX = 65535
@@ -106,12 +106,13 @@ def require_key(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:
     socket.curve_server = True
     socket.curve_secretkey = key.secret
     socket.zap_domain = DOMAIN.encode()
-    socket.zap_enforce_domain = True
+    socket.zap_enforce_domain = True  # if no handler runs, refuse all connections instead of accepting all
     _replace_dead_connections(socket)
 
 
 def present_key(key: ClusterKey, socket: zmq.Socket[bytes], teacher: ClusterKey | None = None) -> None:
-    """Make a socket use the key, or prove the teacher's key to a program that has it. Call this before connecting."""
+    """Make a socket connect with the cluster's key. Call this before connecting. With `teacher`, the socket proves the
+    teacher's key instead, but still expects the cluster's key at the other end."""
     socket.curve_publickey = (teacher or key).public
     socket.curve_secretkey = (teacher or key).secret
     socket.curve_serverkey = key.public

@@ -1,7 +1,11 @@
-"""Delays threads on purpose, so that tests meet the orders of events that are rare by chance (`scripts/races`).
+"""Delays threads on purpose, so that tests meet orders of events that are otherwise rare (`scripts/races`).
 
-The delays are off unless the variable `TEST_DELAY_SEED` is set, which child processes inherit. Callers check `is_on`
-first, so the delays cost nothing then.
+The code calls `delay` at a few kinds of places, such as the start of a thread. For each thread and each kind of place,
+the seed decides whether the thread is *slow* there. A slow thread often sleeps there for a random time, and any other
+never does.
+
+The delays are off unless the environment variable `TEST_DELAY_SEED` is set, which child processes inherit. Callers
+check `is_on` first, so the delays cost nothing then.
 
 A seed fixes the delays, but not the scheduling of the system, so it makes a failure likely to return, not certain.
 """
@@ -29,9 +33,9 @@ class Place(NamedTuple):
 
 # Each delay is shorter than the timeouts that it may meet: a correct program must survive it without an election.
 THREAD_START = Place("thread start", 1.0, 0.6)
-TURN = Place("turn", 0.2, 0.1)
-COMMAND = Place("command", 0.5, 0.1)
-LANE = Place("lane", 0.5, 0.2)
+TURN = Place("turn", 0.2, 0.1)  # a worker has woken up
+COMMAND = Place("command", 0.5, 0.1)  # a thread sends a command to a worker
+LANE = Place("lane", 0.5, 0.2)  # one of the prompt's queues of commands takes the next one
 
 _seed = os.environ.get(SEED_VARIABLE, "")
 is_on = bool(_seed)

@@ -1,4 +1,8 @@
-"""Waits for messages on the sockets of one thread."""
+"""Waits for messages on the sockets of one thread, and reads them. Each `Worker` has one `Selector`.
+
+It also keeps the *backlogs*: messages that were taken out of a socket while the thread could not handle them, for
+example during a pause (see `net.backlog`). `receive` returns those first.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ class Selector:
     """
 
     def __init__(self, turn_taker: TurnTaker | None = None) -> None:
-        """`turn_taker`: its turn ends with each wait, and begins again afterwards."""
+        """`turn_taker`: lets the other roles of this process run during each wait (see `net.turn_lock`)."""
         self._turn_taker = turn_taker or TurnTaker()
         self._poller: DescriptorPoller | None = None
         """Created at the first use."""
@@ -44,11 +48,13 @@ class Selector:
         self._on_first_frame: dict[Socket, Callable[[zmq.Frame], None]] = {}
         """Functions that receive the first frame of each message, by socket."""
         self._backlogs: dict[Socket, Backlog] = {}
-        """A *backlog* holds the messages that were taken out of a socket while the thread could not handle them, for
-        example during a pause. `receive` returns them first. An empty backlog is removed."""
+        """The backlog of each socket that has one. An empty backlog is removed."""
         self._throttles: dict[Socket, TcpThrottle] = {}
+        """For each port whose queue has no limit in ZeroMQ: the means to slow down a connection that floods it."""
         self._behind: set[Socket] = set()
-        """The sockets with a throttle whose latest `receive` has left messages unread."""
+        """The sockets with a throttle whose latest `receive` has reached its limit. If the next one does too, messages
+        arrive faster than they are handled. The rest then goes to a backlog, where a flooding connection is
+        throttled."""
 
     def add(self, socket: Socket, *, reports_sends: bool) -> None:
         """Start watching a socket. `reports_sends`: whether the caller calls `mark_used` after each send."""
@@ -94,7 +100,9 @@ class Selector:
         if self._backlogs:
             ready.update(self._backlogs)
         while True:
-            self._turn_taker.end()  # as late as possible, or the next role would wake up to a busy interpreter
+            # Release the turn lock as late as possible, or the next role would wake up while we still hold Python's
+            # global lock.
+            self._turn_taker.end()
             signalled = poll(0 if ready else seconds)
             self._turn_taker.begin()
             for descriptor, _events in signalled:

@@ -7,7 +7,7 @@
 | `connected_socket` | connects to one of those |
 
 `flag` is always the command-line option that sets an address, so that an error can name it. `from_clients` chooses the
-limits for a port that clients use.
+limits for a port that clients use: smaller frames, and a longer queue for replies.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 QUEUE_MESSAGES = 1000
 """Maximum messages queued for a peer that does not read; further ones are dropped."""
 ANSWERS_QUEUE = 8192
-"""Maximum replies queued for a client: twice the maximum of its open writes."""
+"""Maximum replies queued for a client: twice as many as the writes that may be unanswered at one time."""
 PUBLICATIONS_QUEUE = 100_000
 """Maximum publications queued for a slow subscriber; further ones are dropped."""
 RECONNECT_MS = 20
 RECONNECT_MAX_MS = 500
-"""Maximum pause between two attempts to reconnect, in milliseconds."""
+"""The first pause between two attempts to reconnect, and the longest one, in milliseconds."""
 BIND_SECONDS = 0.5
 BIND_PAUSE = 0.01
 """Maximum wait for an address in use, and the seconds between two attempts to bind it."""
@@ -60,14 +60,16 @@ KEEPALIVE_TRIES = 3
 """Seconds between TCP keepalive probes, and the number of unanswered probes after which a connection is closed."""
 
 CABLE_PING_MS = 400
-"""Milliseconds between two heartbeats of a subscriber to another computer. A pulled cable gives no other sign."""
+"""Milliseconds between two heartbeats from a subscriber to a proxy on another computer. Only their absence shows that a
+cable was pulled."""
 CONNECT_MS = 8_000
 UNACKNOWLEDGED_MS = 20_000
 """A client reconnects to another computer if TCP has not connected, or has had no acknowledgement, for this many
 milliseconds. TCP's own pauses grow to minutes, so it would notice late that a cable is plugged in again. These limits
 are long, because clients have a faster way to leave a dead computer (see `core.client.endpoint_choice`)."""
 PUBLISHER_TIMEOUT_SECONDS = 10
-"""A publisher without heartbeats gives up a connection that acknowledges nothing for this long. That shows a cut."""
+"""A publisher without a key has no heartbeats. It closes a connection on which TCP has had no acknowledgement for this
+many seconds, and so notices that it is cut off from the proxy."""
 END_SECONDS = 1.0
 """Maximum wait until another thread has closed the last socket of a context that ends."""
 
@@ -123,8 +125,8 @@ def make_context() -> Context:
 
 def end_context(context: Context) -> bool:
     """End a context; return False if one of its sockets is still open."""
-    # `term` waits for every socket. In a short command or in somebody else's program, a `KeyboardInterrupt` may come
-    # between the creation of a socket and the code that closes it.
+    # `term` blocks until every socket is closed, so it runs in a thread that we can abandon. A socket may never be
+    # closed: a `KeyboardInterrupt` can come between its creation and the code that would close it.
     has_open_socket = bool(context._sockets)  # pyzmq has no public list of them
     terminator = ThreadGroup()
     terminator.start("context-end", context.term)
@@ -154,7 +156,7 @@ def bound_socket(
     socket = context.socket(kind)
     _set_limits(socket, from_clients=from_clients)
     if kind == zmq.ROUTER:
-        socket.router_mandatory = True
+        socket.router_mandatory = True  # a send to an unknown routing id fails, instead of being dropped silently
     guard(socket, addresses)
     for address in addresses:
         bind(socket, address, flag)
@@ -228,7 +230,7 @@ def connected_socket(
         socket.connect_timeout = CONNECT_MS
         _limit_retransmissions(socket, UNACKNOWLEDGED_MS)
     if kind == zmq.PUB and key is None:
-        socket.tcp_keepalive_intvl = 2  # an idle connection is judged only when a probe is due
+        socket.tcp_keepalive_intvl = 2  # on an idle connection, TCP applies the limit only at a keepalive probe
         _limit_retransmissions(socket, PUBLISHER_TIMEOUT_SECONDS * 1000)
     if ping_timeout_ms:
         enable_heartbeats(socket, CABLE_PING_MS, ping_timeout_ms)

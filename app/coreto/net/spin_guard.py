@@ -1,11 +1,11 @@
-"""Keeps the loop of a thread from spinning.
+"""Keeps the loop of a `Worker` from spinning.
 
-A loop does not wait while its deadline is in the past, or while a socket has a message. If its turns neither move that
-deadline nor read that message, it would use a whole core. That happens, for example, when a server that repairs its log
-leaves the requests of clients for later.
+The loop does not wait while its deadline is in the past, or while a socket has a message. A turn is *futile* if it has
+such work, but neither moves that deadline nor reads a message. A loop of futile turns would use a whole core. That
+happens, for example, when a server that repairs its log leaves the requests of clients for later.
 
-After three futile turns in a row, the loop pauses for 1 ms, then 2, 4, and so on up to 50 ms. The first useful turn
-ends the pauses.
+After more than three futile turns in a row, the loop pauses for 1 ms, then 2, 4, and so on up to 50 ms. The first turn
+that is not futile ends the pauses.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
-"""What Windows and macOS may block, and what the user can do about it. On other systems every sentence is empty.
+"""Advice for users whose operating system blocks Coreto. Each `…_advice` function returns a sentence, or "" if its
+block cannot be the cause here. There are three blocks:
 
-Windows asks once whether a program may accept connections. If the user cancels, or is no administrator, it creates a
-*block rule* for that program, which beats every rule that allows a port (Microsoft Learn, "Windows Firewall rules").
+- Windows asks once whether a program may accept connections. If the user cancels, or is no administrator, it creates a
+  *block rule* for that program, which beats every rule that allows a port (Microsoft Learn, "Windows Firewall rules").
+- *Smart App Control* of Windows may refuse to run programs and libraries that are not signed.
+- macOS lets a program connect to other computers nearby only with the *Local Network* permission.
 """
 
 from __future__ import annotations
@@ -13,10 +16,12 @@ from coreto.texts import _
 FIREWALL_RULES_KEY = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy\FirewallRules"
 APP_CONTROL_KEY = r"SYSTEM\CurrentControlSet\Control\CI\Policy"
 APP_CONTROL_ON = 1
-"""The other states are off (0), and on trial (2), which blocks nothing."""
+"""The state of Smart App Control in the registry. The other states are off (0), and on trial (2), which blocks
+nothing."""
 BLOCKED_BY_APP_CONTROL = 4551
 """The error number of Windows for a program that may not start."""
 TCP = "6"
+"""The protocol number of TCP, as a firewall rule writes it."""
 
 
 def system_name() -> str:

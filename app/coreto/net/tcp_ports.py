@@ -2,7 +2,8 @@
 
 Linux refuses to bind 127.0.0.1:5555 while a program listens on 0.0.0.0:5555. macOS and Windows can allow it, and then
 give the connections to the more specific address. So there a successful bind could take the clients away from a
-student's own server. All three refuse the very same address, so the addresses that overlap ours are tried too.
+student's own server. All three systems refuse to bind exactly the address that a program listens on. So we find such a
+listener by also trying to bind the addresses that overlap ours.
 """
 
 from __future__ import annotations
@@ -29,12 +30,14 @@ def is_free(host: str, port: int) -> bool:
 
 def has_overlapping_listener(host: str, port: int) -> bool:
     """Whether the system would let us bind this address, although a program already accepts connections to it."""
+    # We want all interfaces. Does a program listen on loopback, while the system would still allow our bind?
     if host in EVERY_INTERFACE:
         return _bind_error(LOOPBACK, port) in BUSY_ERRORS and _bind_error("0.0.0.0", port) is None
-    # Java and Node.js listen on "::", which also serves IPv4.
+    # We want one address. Does a program listen on all interfaces? Java and Node.js use "::", which also serves IPv4.
     if all(_bind_error(wildcard, port) not in BUSY_ERRORS for wildcard in ("0.0.0.0", "::")):
         return False
-    # Linux also refuses the wildcard for a listener on another single address, which does not overlap ours.
+    # A busy wildcard is no proof: Linux also refuses it if a program listens on one address other than ours. So try
+    # whether a connection to our address is accepted.
     return _bind_error(host, port) is None and _accepts(host, port)
 
 
@@ -46,6 +49,7 @@ def listening_socket(host: str, port: int, backlog: int | None = None) -> socket
 
 
 def _bind_error(host: str, port: int) -> int | None:
+    """Try to bind a plain socket, and close it again. Return the error number, or None if that has worked."""
     try:
         with socket.socket(socket.AF_INET6 if host == "::" else socket.AF_INET) as probe:
             # Closed connections of an earlier run must not count. On Windows this option would ignore listeners too.

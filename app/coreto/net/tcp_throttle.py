@@ -1,12 +1,16 @@
 """Slows down a client that sends faster than a role reads, in TCP instead of in libzmq.
 
-libzmq stops reading a connection whose queue is full, and can then abort the process (architecture.md §5). So the queue
-of a port gets no limit, and `net.backlog` takes over what it limited: it *throttles* a connection that has too many
-unread messages. A socket filter then makes the kernel drop that connection's data. TCP sends it again, so nothing is
-lost, and the client's own queue fills as if nobody read. libzmq sees only a quiet connection.
+Normally libzmq does that: it stops reading a connection whose queue is full. But it can then abort the process (see
+`net.zmtp_heartbeats`). So the queue of a port gets no limit, and `net.backlog` counts the unread messages of each
+connection instead. If there are too many, it *throttles* the connection:
 
-Only Linux has such filters. macOS closes the connection instead, once the backlog's memory is full. Windows keeps
-libzmq's limit, which is safe there.
+1. We attach a filter to the connection's socket, which makes the kernel drop all its incoming data.
+2. The client's TCP gets no acknowledgement, so it keeps the data and retries. The client's own queue fills, as if
+   nobody read. Our libzmq sees only a quiet connection.
+3. When the backlog has shrunk, `release` removes the filter. The next retry gets through, so nothing is lost.
+
+Only Linux has such filters. On macOS we close the connection instead, once the backlog's memory is full. On Windows we
+keep libzmq's limit, which is safe there.
 """
 
 from __future__ import annotations
@@ -40,8 +44,9 @@ _FILTER = array.array("B", b"".join(struct.pack("HBBI", *instruction) for instru
 
 
 def is_queue_limit_safe() -> bool:
-    """Whether libzmq overlooks the reset of a connection that it has stopped reading, and so does not abort. That holds
-    where it waits with `select`, as in pyzmq's wheels for Windows."""
+    """Whether a socket's incoming queue may have a limit. libzmq aborts only after it has noticed the reset of a
+    connection that it has stopped reading. It never notices that where it waits with `select`, as in pyzmq's wheels for
+    Windows."""
     return sys.platform == "win32"
 
 
@@ -72,8 +77,11 @@ class TcpThrottle:
         self._addresses = tuple(addresses)
 
     def throttle(self, descriptor: int, unread_bytes: int) -> None:
-        """Messages outlive their connection, and its descriptor may belong to another one by now. So do nothing unless
-        the connection is on this socket's port, and has carried at least `unread_bytes`."""
+        """Make the kernel drop a connection's data. `unread_bytes`: the size of its messages in the backlog.
+
+        The connection may have closed since those arrived, and its file descriptor may belong to another one by now. So
+        do nothing unless the connection is on this socket's port, and has received at least `unread_bytes`.
+        """
         if not can_throttle() or (received_bytes(descriptor) or 0) < unread_bytes:
             return
         with borrow_socket(descriptor) as connection, suppress(OSError):
@@ -86,8 +94,9 @@ class TcpThrottle:
                 connection.setsockopt(system.SOL_SOCKET, _SO_DETACH_FILTER, 0)
 
     def on_overflow(self, descriptor: int) -> None:
-        """The backlog has begun to drop a throttled connection's messages. Without a filter, only closing it stops
-        them. If the descriptor belongs to another client of this port by now, that one just connects again."""
+        """Called when the backlog begins to drop a throttled connection's messages. Where there are no filters, close
+        the connection, because nothing else stops the flood. If the descriptor belongs to another client of this port
+        by now, that client just connects again."""
         with borrow_socket(descriptor) as connection, suppress(OSError):
             if connection is not None and not can_throttle() and self._is_on_our_port(connection):
                 close_connection(descriptor)

@@ -1,7 +1,8 @@
 """The one way to start a thread: in a group, whose owner stops it, joins it and learns of its failure.
 
-An owner that cannot restart a thread leaves the failure to `escalate`. Coreto's program then shuts down with one
-sentence (`launcher.program.signals`), and any other program gets the failure in its `threading.excepthook`.
+If a thread raises an exception, the group calls the owner's `on_failure`. The default is `escalate`, which passes the
+failure to `threading.excepthook`. In Coreto's own program, that hook shuts everything down with one sentence for the
+user (see `launcher.program.signals`). A program that imports Coreto keeps its own hook.
 """
 
 from __future__ import annotations

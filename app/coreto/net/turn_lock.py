@@ -58,6 +58,8 @@ class TurnTaker:
 
 
 class _Suspension:
+    """Releases the turn lock during a `with` block, and takes it again afterwards if it was held before."""
+
     def __init__(self, taker: TurnTaker) -> None:
         self._taker = taker
         self._was_held: list[bool] = []

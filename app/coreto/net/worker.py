@@ -1,6 +1,7 @@
-"""A thread that handles messages and timers in one loop.
+"""A thread that handles messages and timers in one loop. It is the base class of every role's driver.
 
-The thread creates, uses and closes its own sockets. Other threads send it commands through its control socket.
+The thread creates, uses and closes its own sockets. Other threads send it commands through its *control socket*. A
+subclass overrides `open`, `turn` and `deadline`, and the thread calls them:
 
     start -> `open` -> `turn`, `turn`, ... -> `close`
                        (commands arrive between two turns: pause, resume, stop, or any other for `on_message`)
@@ -13,6 +14,14 @@ The thread creates, uses and closes its own sockets. Other threads send it comma
 | `kill` | another thread | imitates a crash: nothing more is stored or sent |
 | `fail` | another thread | `stop`, but with an error in `failure` |
 | `abort` | the thread itself | ends it on the spot, as after `kill` |
+
+In `open`, a subclass registers each socket with the services that it needs:
+
+| method | service |
+|---|---|
+| `listen` | a message on the socket causes a turn (see `net.selector`) |
+| `guard` | connections to the port are closed if they exceed a limit (see `net.connection_limiter`) |
+| `link`, `connect` | injected network faults act on the socket's messages (see `net.links`) |
 """
 
 from __future__ import annotations
@@ -94,7 +103,8 @@ class Worker:
         self._is_closing = False
         self._ready = threading.Event()
         self._stopping = threading.Event()
-        """Set by `stop`, so that a thread that is busy need not read its commands first."""
+        """Set by `stop`. A busy thread sees this at once, while the command STOP would wait behind all other
+        commands."""
         self._killed = threading.Event()
         self.failure: BaseException | None = None
         """The error that ended the thread."""
@@ -175,7 +185,7 @@ class Worker:
         self.stop()
 
     def fail(self, failure: ThreadError) -> None:
-        """End as after a crash, because a thread that this one owns has died. A restart then replaces both."""
+        """End this worker with an error, because one of its helper threads has died. A restart then replaces both."""
         self.crash_details = failure.details
         self.failure = failure.__cause__
         self.stop()
@@ -333,6 +343,8 @@ class Worker:
             self._report_end(has_started=has_started)
 
     def _report_end(self, *, has_started: bool) -> None:
+        """Report the end of the thread to its owner: through `on_end` if that is set. Otherwise report only an error,
+        through `wait_ready` during the start, or through `on_failure` after it."""
         is_on_purpose = isinstance(self.failure, KilledError | zmq.ContextTerminated)
         error = None if is_on_purpose else self.failure
         if self.on_end and error and not isinstance(error, ExplainedError):
@@ -376,6 +388,8 @@ class Worker:
             self.abort()
 
     def _wait_for_input(self, *, had_input: bool) -> set[Socket]:
+        """Wait for a message, or until the earliest timer: that of the subclass, of a limiter, or of a delayed message.
+        Return the sockets that have a message."""
         now = time.monotonic()
         deadline = min(self.deadline(now), now + IDLE_SECONDS)
         for limiter in self._limiters.values():
@@ -423,7 +437,11 @@ class Worker:
         return True
 
     def _stay_paused(self, control: Socket) -> bool:
-        """Wait until a pause is over; return False if the command to stop arrives."""
+        """Wait until a pause is over; return False if the command to stop arrives.
+
+        Other commands are kept, and carried out after the pause. A `Mark` that none of those precedes is confirmed at
+        once, because its sender waits to learn that the pause has begun.
+        """
         deferred_commands: list[bytes] = []
         while True:
             self._selector.wait_only_for(control)
@@ -433,7 +451,7 @@ class Worker:
             if message == STOP or self._stopping.is_set():
                 return False
             if not deferred_commands and isinstance(command := decode_command(message), Mark):
-                self.on_mark(command.number)  # confirms the pause itself
+                self.on_mark(command.number)
             elif message != PAUSE:
                 deferred_commands.append(message)
         for message in deferred_commands:

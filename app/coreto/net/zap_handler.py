@@ -1,8 +1,8 @@
 """Decides which CURVE connections are accepted, through the ZeroMQ Authentication Protocol (ZAP; see `security`).
 
 For each new connection, ZeroMQ sends the client's public key to a REP socket at a fixed address, and waits for the
-verdict. We accept the cluster's key, and the teacher's key. A connection with that key gets the user id `TEACHER_ID`,
-by which a server recognises its messages.
+verdict. We accept the cluster's key, and the teacher's key. A connection with the teacher's key gets the user id
+`TEACHER_ID`, by which a server recognises its messages.
 """
 
 from __future__ import annotations
@@ -59,6 +59,7 @@ class ZapHandler:
         user_by_key = {self.teacher: TEACHER_ID, self._public_key: b""}
         user_id = user_by_key.get(z85.encode(credentials[0])) if is_curve else None
         metadata = b""
+        # The status codes are those of RFC 27: 200 accepts the connection, and 400 refuses it.
         if user_id is None:
             return [version, request_id, b"400", b"No", b"", metadata]
         return [version, request_id, b"200", b"OK", user_id, metadata]

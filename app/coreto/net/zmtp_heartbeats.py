@@ -1,14 +1,20 @@
-"""The one way to turn on ZeroMQ's own heartbeats (ZMTP's PING and PONG) for a socket.
+"""The one way to turn on ZeroMQ's own heartbeats for a socket: PING and PONG of its wire protocol, ZMTP.
 
-libzmq stops reading a connection whose queue is full. If that connection then breaks, its next heartbeat aborts the
-process (architecture.md §5). No thread can promise to read in time: it may be flooded, or wait for a disk. So a socket
-has either heartbeats or a limit on its incoming queue, never both:
+Heartbeats detect a dead connection quickly, but together with a limited queue they can abort the process
+(docs/design/architecture.md §5):
 
-| socket | dead connections are found by | its queue is limited by |
+1. The incoming queue of a connection is full, so libzmq stops reading it.
+2. The connection breaks.
+3. libzmq must send or answer a heartbeat on it, and an assertion fails.
+
+No thread can promise to read in time: it may be flooded, or wait for a disk. So a socket has either heartbeats or a
+limit on its incoming queue, never both:
+
+| socket | dead connections are found by | what keeps its queue short |
 |---|---|---|
-| has the cluster's key, at both ends | heartbeats | the windows of the protocol, and `net.backlog` |
-| a subscriber with its own thread | heartbeats | that thread, which only reads |
-| any other | TCP's keepalive | `net.tcp_throttle`, or else ZeroMQ's high-water mark |
+| has the cluster's key, at both ends | heartbeats | senders that wait for acknowledgements, and `net.backlog` |
+| a subscriber with its own thread | heartbeats | that thread, which never waits for a disk |
+| any other | TCP's keepalive | `net.tcp_throttle`, or else ZeroMQ's own limit (the high-water mark) |
 """
 
 from __future__ import annotations
