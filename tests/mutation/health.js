@@ -88,13 +88,6 @@ function listed(...texts) {
 same(listed("cut b a", "cut a b", "pause  a"), ["cut a b", "pause  a"]);
 same(listed("cut b a", "drop a b", "cut a c", "cut c b"), ["cut b a", "drop a b", "cut a c", "cut c b"]);
 
-// How many more failures the chat survives is not guessed while a link is cut.
-const margin = (state) => [model.summaryOf(state).spareCount, model.summaryOf(state).isMarginExact];
-same(margin(cluster(5)), [2, true]);
-same(margin(cluster(3, { down: ["s3"] })), [0, true]);
-same(margin(cluster(3, { cuts: ["s2 s3"] })), [null, false]);
-same(margin(s3Alone), [0, false]);
-
 // The sides of a partition.
 same(model.partitionOf(cluster(3)), []);
 same(model.partitionOf(s3Alone), [

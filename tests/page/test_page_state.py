@@ -14,6 +14,9 @@ from coreto.journal.events import Explained, FaultChanged, RoleEnded, RoleStarte
 from coreto.journal.traffic_events import Applied, LogChanged, LoggedEntry
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
 from coreto.page.timeline.measurement import measurement_of
+from coreto.prompt.cluster.health import verdict_of
+from coreto.prompt.cluster.state import view_of
+from coreto.texts import LANGUAGES, speaking
 from coreto.views.why import why_coordinator
 from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
@@ -107,13 +110,13 @@ def fault(code, target, time, source=""):
 @pytest.mark.parametrize(
     ("events", "headline"),
     [
-        ([], "the chat works: all 3"),
+        ([], "the chat works: 3 of 3"),
         ([fault("kill", "broker", 2.0)], "only for coreto's own clients"),
         ([fault("pause", "broker", 2.0)], "only for coreto's own clients"),
         ([fault("cut", name, 2.0, source="broker") for name in ("s1", "s2", "s3")], "only for coreto's own clients"),
         ([fault("cut", "broker", 2.0, source="clients")], "only for coreto's own clients"),
-        ([fault("cut", "s1", 2.0, source="broker")], "the chat works: all 3"),
-        ([fault("cut", "s3", 2.0, source="broker")], "the chat fails here"),
+        ([fault("cut", "s1", 2.0, source="broker")], "the chat works: 3 of 3"),
+        ([fault("cut", "s3", 2.0, source="broker")], "the chat fails through the broker"),
         ([fault("pause", "s3", 2.0)], "the chat waits"),
         ([fault("cut", name, 2.0, source="s3") for name in ("s1", "s2")], "the chat waits"),
         ([fault("kill", "s1", 2.0), fault("kill", "s2", 2.0)], "the chat has stopped: no quorum"),
@@ -131,12 +134,12 @@ def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, he
         ({}, {}, "healthy", "It survives the loss of any one of them. s3 coordinates."),
         ({"cut_off": ["s1"]}, {}, "degraded", "One more failure can stop it. s3 coordinates. s1 is cut off."),
         ({"alive": ["s2", "s3"]}, {}, "degraded", "One more failure stops it. s3 coordinates. s1 does not answer."),
-        ({"reaches_proxy": False}, {}, "degraded", "The proxy is cut off from s1, s2 and s3."),
-        ({}, {"listed": ("s1", "s3")}, "degraded", "The reference is cut off from s2."),
-        ({}, {"has_proxy": False}, "degraded", "The proxy does not answer."),
-        ({}, {"listed": None}, "degraded", "The reference does not answer."),
-        ({}, {"broker": "silent"}, "unsent", "own clients: the broker does not answer. s3 coordinates."),
-        ({}, {"confirmation": None}, "unknown", "no majority of the servers has answered in time."),
+        ({"reaches_proxy": False}, {}, "degraded", "The proxy is cut off from s1, s2, s3:"),
+        ({}, {"listed": ("s1", "s3")}, "degraded", "The reference is cut off from s2:"),
+        ({}, {"has_proxy": False}, "degraded", "The proxy does not answer:"),
+        ({}, {"listed": None}, "degraded", "The reference does not answer:"),
+        ({}, {"broker": "silent"}, "unsent", "own clients. s3 coordinates. The broker does not answer."),
+        ({}, {"confirmation": None}, "unknown", "No majority of the servers has answered in time."),
     ],
 )
 def test_headline_tells_what_a_check_has_found_without_any_event(condition, seen, health, headline):
@@ -152,8 +155,32 @@ def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopp
     seen = observed(["s1"], no_quorum=True)
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     headline = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))["headline"]
-    assert ("the others may be storing" in headline["en"]) == may_work
+    assert ("s2, s3 may be storing" in headline["en"]) == may_work
     assert ("O chat parou aqui" in headline["pt"]) == may_work
+
+
+@pytest.mark.parametrize(
+    ("faults", "report"),
+    [
+        ([], {}),
+        ([fault("kill", "s1", 2.0)], {"states": {"s1": "killed"}}),
+        ([fault("kill", "s3", 2.0)], {"states": {"s3": "killed"}}),
+        ([fault("kill", name, 2.0) for name in ("s1", "s2")], {"states": {"s1": "killed", "s2": "killed"}}),
+        ([fault("kill", "broker", 2.0)], {"states": {"broker": "killed"}}),
+        ([fault("cut", "s3", 2.0, "broker")], {"states": {}, "cuts": (("broker", "s3"),)}),
+    ],
+)
+def test_page_has_the_line_of_status_with_and_without_a_check(faults, report):
+    state = assess(observed(), Processes(0.0, position=1, **({"states": {}} | report)))
+    events = [*reign("s3", 1, 1.0), *faults]
+    checked, recorded = folded(events, measurement_of(state, time=5.0)), folded(events)
+    for language in LANGUAGES:
+        with speaking(language):
+            verdict = verdict_of(view_of(state))
+        assert len(verdict.line) <= 60
+        assert checked["headline"][language].startswith(f"{verdict.line} {verdict.margin}".strip())
+        assert checked["headline"][language].endswith(" ".join(verdict.details))
+        assert recorded["headline"][language].startswith(verdict.line)
 
 
 def test_check_replaces_what_events_have_implied():
@@ -172,11 +199,11 @@ def test_check_replaces_what_events_have_implied():
         ({"cut_off": ["s2"]}, {}, [fault("skew", "s1", 6.0)], "The chat works: 2 of 3"),
         ({}, {}, [fault("cut", "s2", 6.0, "s3")], "The chat works: 2 of 3"),
         ({}, {}, [fault("kill", "broker", 6.0), fault("kill", "s3", 6.0)], "The chat waits"),
-        ({}, {}, [ServerLost(role="broker", name="s3", reason="silence", time=6.0)], "The chat works: all 3"),
+        ({}, {}, [ServerLost(role="broker", name="s3", reason="silence", time=6.0)], "The chat works: 3 of 3"),
         ({}, {}, [fault("restart", "s3", 6.0), RoleStarted(role="cluster", name="s3", time=6.1)], "The chat waits"),
         ({}, {"confirmation": None}, [fault("skew", "s1", 6.0)], "It is not known"),
         ({}, {"broker": "stranded"}, [fault("skew", "s1", 6.0)], "The chat works only for"),
-        ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "The chat fails here"),
+        ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "The chat fails through the broker"),
     ],
 )
 def test_headline_between_an_event_and_its_check_follows_from_the_last_check(condition, seen, later, headline):

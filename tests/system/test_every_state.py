@@ -26,9 +26,9 @@ from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 STATES = {
-    "healthy": ("", "^The chat works: all 3"),
+    "healthy": ("", "^The chat works: 3 of 3"),
     "no reference": ("reference", "The reference does not answer"),
-    "no broker": ("broker", "the broker does not answer"),
+    "no broker": ("broker", "The broker does not answer"),
     "no proxy": ("proxy", "The proxy does not answer"),
     "no majority": ("s2,s3", "no quorum"),
     "all down": ("s1,s2,s3,reference,broker,proxy", "No server is running here"),

@@ -148,7 +148,7 @@ def test_exit_status_shows_whether_a_cluster_is_healthy(cluster):
     wait_until(is_copied, "every server has the writes of the earlier tests")
     well = run("status", "--lang", "en", "--data", folder)
     assert well.returncode == 0
-    assert re.fullmatch(r"The chat works: all 3 servers .* All 3 have the whole log\.", well.stdout.splitlines()[0])
+    assert re.fullmatch(r"The chat works: 3 of 3 servers .* All 3 have the whole log\.", well.stdout.splitlines()[0])
     assert json.loads(run("status", "--json", "--data", folder).stdout)["problems"] == []
     run("exec", "--data", folder, "pause s1")
     paused = run("status", "--lang", "en", "--data", folder)

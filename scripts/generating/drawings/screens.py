@@ -229,7 +229,7 @@ def partitions(folder: Path) -> None:
         ana.types("/heal")
         ana.waits("s1 is no longer cut off")
         ana.types("/partition broker,s1 | s2,s3")
-        ana.waits("the broker reaches no majority")
+        ana.waits("messages that go through the broker")
         time.sleep(SETTLE_SECONDS)
         ana.keep("2-in-the-minority")
         ana.types("/heal")

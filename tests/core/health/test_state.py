@@ -25,14 +25,14 @@ def status_of(state):
 @pytest.mark.parametrize(
     ("seen", "report", "condition", "verdict"),
     [
-        (observed(), {}, "healthy", "The chat works: all 3 servers are in contact, and 2 are a majority. It survives"),
+        (observed(), {}, "healthy", "The chat works: 3 of 3 servers answer. It survives"),
         (
             observed(stopped=["s1"]),
             {"states": {"s1": "killed"}},
             "degraded",
             "The chat works: 2 of 3 servers are a majority. One more failure stops it.",
         ),
-        (observed(), {"cuts": (("s1", "s2"),)}, "healthy", "and 2 are a majority. One more failure can stop it."),
+        (observed(), {"cuts": (("s1", "s2"),)}, "healthy", "3 of 3 servers answer. One more failure can stop it."),
         (observed(), {"cuts": (("s1", "s3"),)}, "degraded", "2 of 3 servers are a majority. One more failure can stop"),
         (observed(), {"cuts": (("s1", "s3"), ("s3", "s2"))}, "electing", "The chat waits"),
         (
@@ -41,11 +41,11 @@ def status_of(state):
             "refused",
             "largest group in contact has 1",
         ),
-        (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "The chat fails here"),
+        (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "The chat fails through the broker"),
         (observed(), {"cuts": (("broker", "s3"), ("s3", "broker"))}, "healthy", "The chat works"),
-        (observed([]), {"disk_delays": dict.fromkeys(VOTERS, 3.0)}, "degraded", "needs a slow disk (s1, s2, s3)"),
+        (observed([]), {"disk_delays": dict.fromkeys(VOTERS, 3.0)}, "degraded", "wait for s1, s2, s3."),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
-        (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "needs a slow disk (s1, s2)"),
+        (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "wait for s1, s2."),
         (observed(["s1"], no_quorum=True), {}, "refused", "The chat has stopped here"),
         (replace(observed(), broker="silent"), {"states": {"proxy": "paused"}}, "unsent", "The proxy does not answer"),
         (
@@ -68,7 +68,7 @@ def test_stopped_learner_is_listed_and_is_no_problem():
     assert [(learner.name, learner.state) for learner in health.learners] == [("s4", "killed")]
     assert [server.name for server in health.servers] == list(VOTERS)
     assert not health.problems
-    assert "all 3 voters" in health.verdict
+    assert "3 of 3 voters" in health.verdict
 
 
 def test_removed_server_that_is_still_listed_is_neither_learner_nor_external():

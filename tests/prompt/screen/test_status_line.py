@@ -78,7 +78,7 @@ def test_status_line_describes_a_problem(view, words):
 
 def test_broker_on_the_side_of_the_minority_is_named_as_the_cause():
     view = view_of(assess(msgspec.structs.replace(observed(cut_off=["s1"]), broker="refuses")))
-    assert view.problem == "the broker reaches no majority of the servers: messages that go through it may fail"
+    assert view.problem == "messages that go through the broker may fail"
 
 
 def test_status_line_names_the_dead_server_during_a_partition(session, chat, control):

@@ -4,7 +4,6 @@ that earlier events have implied (`files/model/measured.js`)."""
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 from typing import Literal
 
 import msgspec
@@ -14,8 +13,10 @@ from coreto.faults.active import FaultsInForce
 from coreto.faults.roles import Pause
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.page.timeline.described_events import DescribedEvent, in_each_language, with_description
-from coreto.prompt.cluster.health import remarks_on
+from coreto.page.timeline.described_events import DescribedEvent, with_description
+from coreto.prompt.cluster.health import Verdict, verdict_of
+from coreto.prompt.cluster.state import view_of
+from coreto.texts import LANGUAGES, speaking
 
 Fate = Literal["stored", "waiting", "refused", "unsent", "unknown"]
 """A coarser form of `Writes`."""
@@ -91,10 +92,13 @@ class Measurement(msgspec.Struct, frozen=True):
     faults: tuple[DescribedEvent, ...] | None = None
     """The active faults, or None if the supervisor has not answered."""
     remarks: dict[str, str] = {}
-    """By language: the problems for which the page has no words of its own, as `/status` describes them."""
+    """By language: the details of `verdict` as one text."""
+    verdict: dict[str, Verdict] = {}
+    """By language: the words with which `/status` begins."""
 
 
 def measurement_of(state: ClusterState, time: float, faults: FaultsInForce | None = None) -> Measurement:
+    verdicts = {language: _verdict_in(language, state, faults) for language in LANGUAGES}
     return Measurement(
         time,
         _FATES[state.writes],
@@ -118,8 +122,14 @@ def measurement_of(state: ClusterState, time: float, faults: FaultsInForce | Non
         slow_disks=state.slow_disks,
         roles={name: _measured_role(state, name, faults) for name in _names_in(state)},
         faults=None if faults is None else tuple(map(with_description, _active_faults(faults))),
-        remarks=in_each_language(partial(remarks_on, state)),
+        remarks={language: " ".join(verdict.details) for language, verdict in verdicts.items()},
+        verdict=verdicts,
     )
+
+
+def _verdict_in(language: str, state: ClusterState, faults: FaultsInForce | None) -> Verdict:
+    with speaking(language):
+        return verdict_of(view_of(state, faults))
 
 
 def _names_in(state: ClusterState) -> list[str]:

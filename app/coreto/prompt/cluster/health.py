@@ -1,4 +1,4 @@
-"""Describes whether the cluster works, for /status and `coreto status`."""
+"""Describes whether the cluster works, for /status, `coreto status` and the page."""
 
 from __future__ import annotations
 
@@ -12,15 +12,8 @@ from coreto.core.health.state import BEHIND_MAX as BEHIND_MAX  # noqa: PLC0414 -
 from coreto.core.health.state import ClusterState, Voter, VoterState
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
-from coreto.prompt.cluster.state import (
-    ROLE_LABELS,
-    STATE_LABELS,
-    ClusterView,
-    describe_announcement,
-    stop_text,
-    view_of,
-)
-from coreto.prompt.cluster.summary import summary_of
+from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, stop_text, view_of
+from coreto.prompt.cluster.summary import line_of, margin_of
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
@@ -39,6 +32,16 @@ class ServerHealth(msgspec.Struct, frozen=True):
     """Log entries that the server's disk lacks, or None if that is unknown."""
     silent: float | None = None
     """Seconds since the server last answered the coordinator."""
+
+
+class Verdict(msgspec.Struct, frozen=True):
+    """Whether the chat works, in whole sentences. It stands beside a table or a picture with each server's state."""
+
+    line: str
+    margin: str
+    """How many more failures the chat survives, or what a majority lacks; may be empty."""
+    details: tuple[str, ...]
+    """Each cause with its advice, the worst first."""
 
 
 class Health(msgspec.Struct, frozen=True):
@@ -88,44 +91,57 @@ def health_of(view: ClusterView) -> Health:
         ServerHealth(name, state, "learner", _missing_entries(view.state, name))
         for name, state in view.state.learners.items()
     )
-    # While no server answers, the first sentence says it all.
-    voter_names = () if view.is_unreachable else tuple(voters)
-    details = {name: stop_text(view.state, name) or _detail_of(name, view.state) for name in voter_names}
-    voter_problems = [details[name] or _state_of(name, voters[name]) for name in voter_names]
-    is_external = view.state.service == "external"
-    unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
-    remarks = (*view.other_problems, unknown, _silent_majority_text(view), *view.warnings)
-    problems = tuple(filter(None, (view.problem, *voter_problems, *remarks)))
-    sentences = [*_introduction(view), *details.values(), *remarks] if problems else []
-    sentences = sentences or [summary_of(view.state), _describe_logs(servers)]
-    verdict_text = " ".join(_as_sentence(text, view.servers) for text in sentences if text)
-    return Health(view.coordinator, view.epoch, servers, problems, learners, verdict_text)
+    problems = _problems_of(view)
+    words = verdict_of(view)
+    sentences = (words.line, words.margin, *words.details, "" if problems else _describe_logs(servers))
+    return Health(view.coordinator, view.epoch, servers, problems, learners, " ".join(filter(None, sentences)))
+
+
+def verdict_of(view: ClusterView) -> Verdict:
+    state = view.state
+    names = tuple(dict.fromkeys((*_reported_voters(view), *state.stops)))  # a stopped learner is only in `stops`
+    details = (_cause_of(view), *(_trouble_of(name, state) for name in names), *_lesser_problems(view))
+    sentences = tuple(_as_sentence(text, (*view.servers, *names)) for text in details if text)
+    return Verdict(line_of(state), margin_of(state), sentences)
 
 
 def remarks_on(state: ClusterState) -> str:
-    """Describe the problems that no picture of the cluster shows, for the page."""
-    view = view_of(state)
-    is_unexplained = state.service == "lost_data" or state.stream_failure is not None
-    unusual_names = [name for name, voter in state.voters.items() if voter.is_rejoining or voter.is_far_behind]
-    sentences = [
-        view.problem if is_unexplained else "",
-        describe_announcement(state, has_supervisor=False),
-        *(stop_text(state, name) for name in state.stops),
-        *(_detail_of(name, state) for name in unusual_names),
-        *view.machine_warnings,
-    ]
-    names = (*view.servers, *state.stops)  # a learner that has stopped is no longer among the servers
-    return " ".join(_as_sentence(text, names) for text in sentences if text)
+    """Return the details of the verdict as one text."""
+    return " ".join(verdict_of(view_of(state)).details)
 
 
-def _introduction(view: ClusterView) -> tuple[str, ...]:
-    """Return the summary, and the worst problem unless that is the summary's subject."""
-    summary = summary_of(view.state)
-    if view.state.writes == "stored":
-        return summary, view.problem
-    if summary:
-        return (summary,)
-    return _("The chat has stopped.") if view.state.writes == "refused" else "", view.problem
+def _problems_of(view: ClusterView) -> tuple[str, ...]:
+    """List all that is wrong, for scripts. Unlike a verdict, this relies on no table or picture beside it."""
+    state = view.state
+    voter_problems = (
+        _trouble_of(name, state) or _state_of(name, state.voters[name]) for name in _reported_voters(view)
+    )
+    return tuple(filter(None, (view.problem, *voter_problems, *_lesser_problems(view))))
+
+
+def _reported_voters(view: ClusterView) -> tuple[str, ...]:
+    """While no server answers, the worst problem says it all."""
+    return () if view.is_unreachable else tuple(view.state.voters)
+
+
+def _cause_of(view: ClusterView) -> str:
+    """Return as much of the worst problem as the verdict's line and margin leave unsaid."""
+    state = view.state
+    if state.writes == "slow":
+        return _("Messages may time out while they wait for {names}.", names=", ".join(state.slow_disks))
+    if state.writes == "unsent" and state.broker == "stranded":
+        return _("The broker gets no answer from the servers.")
+    if state.writes == "unsent":
+        return _("the broker does not answer")
+    if state.writes == "unknown" and state.service == "unknown" and state.stream_failure is None:
+        return _("No majority of the servers has answered in time.")
+    return "" if state.writes in ("misrouted", "waiting") or state.service == "no_quorum" else view.problem
+
+
+def _lesser_problems(view: ClusterView) -> tuple[str, ...]:
+    is_external = view.state.service == "external"
+    unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
+    return (*view.other_problems, unknown, _silent_majority_text(view), *view.warnings)
 
 
 def _as_sentence(text: str, names: Collection[str]) -> str:
@@ -190,12 +206,21 @@ def _describe_logs(servers: Sequence[ServerHealth]) -> str:
 
 
 def _state_of(name: str, voter: Voter) -> str:
-    return "" if voter.state == "alive" else f"{name}: {_(STATE_LABELS[voter.state])}"
+    if voter.state == "alive":
+        return ""
+    state = _(STATE_LABELS[voter.state])
+    if voter.has_replied and voter.silent is not None and voter.silent >= COPY_TIMEOUT:
+        return _(
+            "{name} has confirmed no copy for {time} ({state})", name=name, time=write_span(voter.silent), state=state
+        )
+    return f"{name}: {state}"
 
 
-def _detail_of(name: str, cluster: ClusterState) -> str:
-    """Describe a voter's problem, if there is more to say than its state."""
-    voter = cluster.voters[name]
+def _trouble_of(name: str, cluster: ClusterState) -> str:
+    """Describe a program's problem, if there is more to say than its state."""
+    voter = cluster.voters.get(name)
+    if (stop := stop_text(cluster, name)) or voter is None:
+        return stop
     if voter.is_rejoining and not cluster.coordinator:
         return _("{name} came back with a blank disk, and votes again only once a coordinator admits it", name=name)
     if voter.is_rejoining:
@@ -204,11 +229,6 @@ def _detail_of(name: str, cluster: ClusterState) -> str:
             "itself within seconds; if it lasts, type /promote {name}"
         )
         return _(template, name=name)
-    if voter.state == "alive":
-        return _("{name} is {count} log entries behind", name=name, count=voter.behind) if voter.is_far_behind else ""
-    if voter.has_replied and voter.silent is not None and voter.silent >= COPY_TIMEOUT:
-        state = _(STATE_LABELS[voter.state])
-        return _(
-            "{name} has confirmed no copy for {time} ({state})", name=name, time=write_span(voter.silent), state=state
-        )
+    if voter.state == "alive" and voter.is_far_behind:
+        return _("{name} is {count} log entries behind", name=name, count=voter.behind)
     return ""

@@ -214,7 +214,7 @@ def _describe_outage(state: ClusterState) -> str:
 
 def _describe_roles(state: ClusterState) -> Iterator[str]:
     if state.broker in ("refuses", "unconfirmed"):
-        yield _("the broker reaches no majority of the servers: messages that go through it may fail")
+        yield _("messages that go through the broker may fail")
     elif state.broker == "stranded":
         yield _("the broker gets no answer from the servers: only Coreto's own clients can write")
     elif state.broker == "silent":

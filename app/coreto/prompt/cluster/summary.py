@@ -1,4 +1,4 @@
-"""Says whether the chat works, and why. `/status` begins with this; `page/files/texts/summary.js` has its words too."""
+"""Says in one line whether the chat works, and by what margin. `/status` and the page begin with this."""
 
 from __future__ import annotations
 
@@ -7,30 +7,34 @@ from coreto.texts import N_, _, plural
 
 
 def summary_of(state: ClusterState) -> str:
-    """Return one to three sentences, or an empty string if the state's problem says more than they could."""
+    """Return the line and the margin."""
+    return f"{line_of(state)} {margin_of(state)}".strip()
+
+
+def line_of(state: ClusterState) -> str:
+    """Return one sentence that fits the page's header. `texts/summary.js` repeats those that a recording needs."""
     match state.writes:
         case "stored":
-            return f"{_describe_majority(state)} {_describe_margin(state)}"
+            return _describe_majority(state)
         case "slow":
-            template = N_("The chat stalls: every majority needs a slow disk ({names}), so messages may time out.")
-            return _(template, names=", ".join(state.slow_disks))
-        case "unsent" if state.broker == "stranded":
-            return _("The chat works only for Coreto's own clients: the broker gets no answer from the servers.")
+            return _("The chat stalls: every majority has a slow disk.")
         case "unsent":
-            return _("The chat works only for Coreto's own clients: the broker does not answer.")
+            return _("The chat works only for Coreto's own clients.")
         case "misrouted":
-            template = N_(
-                "The chat fails here: {count} of {total} {servers} are a majority, but out of the broker's reach."
-            )
-            return _(template, **_counts(state))
+            return _("The chat fails through the broker.")
         case "waiting":
             return _("The chat waits: the servers are electing a coordinator.")
-        case "refused" if state.service == "no_quorum":
-            return _describe_minority(state)
-        case "unknown" if state.service == "unknown" and state.stream_failure is None:
-            return _("It is not known whether the chat works: no majority of the servers has answered in time.")
+        case "refused":
+            return _describe_stop(state)
         case _:
-            return ""
+            return _("It is not known whether the chat works.")
+
+
+def margin_of(state: ClusterState) -> str:
+    """Say how many more failures the chat survives, or what a majority lacks. Empty if neither applies."""
+    if state.writes == "stored":
+        return _describe_spares(state)
+    return _describe_minority(state) if state.service == "no_quorum" else ""
 
 
 def voters_noun(state: ClusterState) -> str:
@@ -47,13 +51,19 @@ def _describe_majority(state: ClusterState) -> str:
     if len(state.voters) == 1:
         return _("The chat works: its only voter is a majority.")
     if state.contact_count == len(state.voters):
-        return _(
-            "The chat works: all {total} {servers} are in contact, and {majority} are a majority.", **_counts(state)
-        )
+        return _("The chat works: {count} of {total} {servers} answer.", **_counts(state))
     return _("The chat works: {count} of {total} {servers} are a majority.", **_counts(state))
 
 
-def _describe_margin(state: ClusterState) -> str:
+def _describe_stop(state: ClusterState) -> str:
+    if state.service != "no_quorum":
+        return _("The chat has stopped.")
+    return (
+        _("The chat has stopped here: no quorum.") if state.silent_majority else _("The chat has stopped: no quorum.")
+    )
+
+
+def _describe_spares(state: ClusterState) -> str:
     if state.spare_count:
         return plural(
             state.spare_count,
@@ -67,18 +77,9 @@ def _describe_margin(state: ClusterState) -> str:
 
 def _describe_minority(state: ClusterState) -> str:
     if state.contact_count is None:
-        template = N_(
-            "The chat has stopped: no quorum. A majority is {majority} of {total} {servers}, but too few reach each "
-            "other."
-        )
+        template = N_("A majority is {majority} of {total} {servers}, but too few reach each other.")
     elif state.silent_majority:
-        template = N_(
-            "The chat has stopped here: no quorum. A majority is {majority} of {total} {servers}, but this machine "
-            "reaches only {count}."
-        )
+        template = N_("A majority is {majority} of {total} {servers}, but this machine reaches only {count}.")
     else:
-        template = N_(
-            "The chat has stopped: no quorum. A majority is {majority} of {total} {servers}, but the largest group in "
-            "contact has {count}."
-        )
+        template = N_("A majority is {majority} of {total} {servers}, but the largest group in contact has {count}.")
     return _(template, **_counts(state))

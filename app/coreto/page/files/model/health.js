@@ -18,8 +18,6 @@ const measuredSummary = (state, check) => ({
   condition: check.condition,
   group: (check.sides[0] ?? []).filter((name) => Object.hasOwn(check.voters, name) && !check.rejoining.includes(name)),
   contactCount: check.reachable,
-  spareCount: check.spare_count,
-  isMarginExact: check.is_margin_exact,
   sides: check.sides,
   cutOff: servers(state).flatMap(({ name, contact }) => (contact === "cut_off" ? [name] : [])),
   isSeenFromHere: check.silent_majority.length > 0,

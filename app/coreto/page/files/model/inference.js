@@ -97,7 +97,6 @@ export function inferSummary(state) {
   const isParted = (/** @type {string} */ name) =>
     state.roles[name].contact === "cut_off" || voters.some((voter) => isCut(state, name, voter));
   const minorities = sides.filter((side) => side.filter((name) => voters.includes(name)).length < majority);
-  const hasCut = voters.some((name) => state.roles[name] && isParted(name));
   const writes = writesOf(state, group, isLed);
   const isHealthy = !hasFault(state) && group.length === voters.length;
   /** @type {Record<string, Summary["condition"]>} */
@@ -107,8 +106,6 @@ export function inferSummary(state) {
     condition: conditions[writes] ?? writes,
     group,
     contactCount: group.length,
-    spareCount: hasCut && group.length > majority ? null : Math.max(0, group.length - majority),
-    isMarginExact: !hasCut,
     sides,
     cutOff: sides.length > 1 ? minorities.flat().filter(isParted) : [],
     isSeenFromHere:

@@ -94,11 +94,16 @@
  * @property {"healthy" | "degraded" | "unsent" | "misrouted" | "electing" | "refused" | "silent" | "unknown"} condition
  * @property {string[]} group the voters that work together, or could
  * @property {number | null} contactCount
- * @property {number | null} spareCount
- * @property {boolean} isMarginExact
  * @property {string[][]} sides
  * @property {string[]} cutOff
  * @property {boolean} isSeenFromHere whether the voters that do not answer are a majority, which may be working
+ */
+
+/**
+ * @typedef {object} Verdict Whole sentences; see prompt/cluster/health.py.
+ * @property {string} line whether the chat works, in at most 60 letters
+ * @property {string} margin how many more failures it survives, or what a majority lacks; may be ""
+ * @property {string[]} details each cause with its advice, the worst first
  */
 
 /**
@@ -128,6 +133,7 @@
  * @property {Record<string, MeasuredRole>} roles
  * @property {Told[] | null} faults
  * @property {Words} remarks
+ * @property {{ en: Verdict, pt: Verdict }} [verdict]
  * @property {Record<string, string>} voters
  * @property {number | null} reachable
  * @property {string[]} cut_from_proxy

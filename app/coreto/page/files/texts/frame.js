@@ -31,10 +31,6 @@ const en = {
     paused: (/** @type {string[]} */ names) => `${listOf(names)} ${names.length > 1 ? "are" : "is"} paused.`,
     cutOff: (/** @type {string[]} */ names) => `${listOf(names)} ${names.length > 1 ? "are" : "is"} cut off.`,
     silent: (/** @type {string[]} */ names) => `${listOf(names)} ${names.length > 1 ? "do" : "does"} not answer.`,
-    cutFromProxy: (/** @type {string[]} */ names) => `The proxy is cut off from ${listOf(names)}.`,
-    cutFromReference: (/** @type {string[]} */ names) => `The reference is cut off from ${listOf(names)}.`,
-    silentRoles: { broker: "The broker does not answer.", proxy: "The proxy does not answer.", reference: "The reference does not answer." },
-    othersMayWork: "If only the network has failed, the others may be storing messages.",
   },
   walk: { space: "Space", next: "next", live: "back to live", done: "done" },
   faults: {
@@ -96,10 +92,6 @@ const pt = {
     paused: (names) => `${listOf(names)} ${names.length > 1 ? "estão pausados" : "está pausado"}.`,
     cutOff: (names) => `${listOf(names)} ${names.length > 1 ? "estão isolados" : "está isolado"}.`,
     silent: (names) => `${listOf(names)} não ${names.length > 1 ? "respondem" : "responde"}.`,
-    cutFromProxy: (names) => `O proxy está isolado de ${listOf(names)}.`,
-    cutFromReference: (names) => `A referência está isolada de ${listOf(names)}.`,
-    silentRoles: { broker: "O broker não responde.", proxy: "O proxy não responde.", reference: "A referência não responde." },
-    othersMayWork: "Se só a rede falhou, os outros podem estar gravando mensagens.",
   },
   walk: { space: "Espaço", next: "próximo", live: "voltar ao vivo", done: "fim" },
   faults: {
