@@ -1,4 +1,4 @@
-"""The rows about a channel, and the read positions of users. Both must follow a channel when it is renamed.
+"""Reads and writes the table rows that describe a channel, and those that say how far each user has read it.
 
 A name can pass from one channel to another: `a` is renamed to `b`, and somebody creates a new `a`. So whatever belongs
 to a channel is stored under its *id*, the log index at which it was created.
@@ -9,7 +9,9 @@ For example, the channel `a` is created at log index 7, and renamed to `b`:
     channel_ids   7 -> "b"
     places        ("ana", _ID_PREFIX + "7") -> how far Ana has read
 
-Commands before version 8 stored read positions under the names of channels; `begin_using_ids` moves these rows.
+Every command in the log is applied by the rules of the version that wrote it (`wire.log.APPLY_VERSION`). Before version
+8, read positions were stored under the names of channels. The first newer command calls `begin_using_ids`, which moves
+these rows.
 """
 
 from __future__ import annotations
@@ -22,10 +24,12 @@ from coreto.core.chat.topics import channel_exists, find_channel
 from coreto.core.interfaces import Key, Value
 
 _ID_PREFIX = "\n"
-"""In the table `places`, the id of a channel has this in front. No name has a line break."""
+"""In the table `places`, the id of a channel has this in front. No name has a line break, so an id cannot be mistaken
+for a name."""
 _MIGRATION_DONE: Key = (0,)
 """The row of `channel_ids` that exists once the read positions have been moved."""
 _NO_LIMIT = 1 << 40
+"""A `limit` for `Tables.scan` that no table reaches."""
 
 
 class ChannelRow(NamedTuple):
@@ -89,7 +93,8 @@ def channel_row(tables: Tables, name: str) -> ChannelRow:
 
 
 def unique_messages_key(name: str, index: int) -> str:
-    """Return a key for messages that no earlier bearer of the name has used."""
+    """Return a key for messages that no earlier channel or user with this name has used. The messages of a renamed or
+    deleted channel stay under their key, and must not appear in a new channel of the same name."""
     return f"{name}\n{index}"  # no name has a line break
 
 
@@ -113,7 +118,7 @@ def ensure_identity(tables: Tables, conversation: str) -> None:
 
 
 def _channel_id(tables: Tables, conversation: str) -> int | None:
-    """Return None if the conversation is not a channel."""
+    """Return the id of a channel, or None if the conversation is not an existing channel."""
     channel = None if conversation.startswith("@") else find_channel(tables, conversation)
     return None if channel is None else channel.created
 
@@ -150,7 +155,8 @@ def begin_using_ids(tables: Tables) -> None:
 
 
 def _current_name(tables: Tables, key: str) -> str | None:
-    """Return the name of the conversation with this key in the table `places`, or None if it was deleted."""
+    """Return the name of the conversation with this key in the table `places`, or None if it was deleted. The key is a
+    channel's id, or "@ana" for a direct chat, or empty for the row about all conversations."""
     if not key or key.startswith("@"):
         return key
     if key.startswith(_ID_PREFIX):

@@ -3,8 +3,9 @@
 Every replica applies the same commands in the same order and so reaches the same state. Nothing here may depend on
 time, on random numbers, or on the server.
 
-An old log still produces the same state and the same state hash. So no command changes a table that its version did not
-have, and the order of the writes to the tables must never change.
+A log that an earlier release wrote must still produce the same state and the same state hash, which covers every `put`
+in order. So the order of the writes to the tables must never change, and a new rule applies only to commands that have
+a new class or a new flag, such as `uses_ids`. "Version" below means `wire.log.APPLY_VERSION`.
 """
 
 from __future__ import annotations
@@ -61,7 +62,8 @@ class Chat:
         self._deduplicator = Deduplicator(tables)
 
     def apply(self, index: int, entry: Entry) -> Outcome | None:
-        """Apply the next entry and return its outcome, if it has one."""
+        """Apply the next entry and return its outcome. Return None if the entry is no command, or if `Deduplicator`
+        ignores it."""
         assert index == self.applied + 1, (index, self.applied)
         body = entry.body
         if not isinstance(body, Command):
@@ -96,7 +98,8 @@ class Chat:
             outcome = self._store_message(index, "channel", command)
         else:
             outcome = self._execute_other(index, entry, command)
-        # The rest records that this user has written. Anybody can send a claim for a name, so a claim does not count.
+        # The rest records that this user has written: from which computer, and that claims to the name are now
+        # contested. A claim itself comes from somebody who lacks the name's code, so it does not count.
         if outcome.code != "ok" or command.kind == "claim":
             return outcome
         if isinstance(command, _COMMANDS_WITH_MACHINE) and command.machine:
@@ -180,7 +183,9 @@ class Chat:
         topic = find_user(self.tables, user)
         if topic is None:
             if has_channel_row(self.tables, user):  # a channel had this name, and its messages may be stored under it
-                may_take_name = command.target == user  # the command says so; those before version 10 never do
+                # Since version 10, such a login repeats the name in `target`. An older one was refused when it was
+                # first applied, and must be refused again.
+                may_take_name = command.target == user
                 if not may_take_name:
                     return refused("name_is_channel", index)
                 self.tables.put("channels", (user,), ChannelRow("", "", unique_messages_key(user, index)))
@@ -195,7 +200,8 @@ class Chat:
         return outcome
 
     def _claim_name(self, index: int, entry: Entry, command: Command) -> Outcome:
-        """Store a request for a protected name. The `seq` of its outcome is the digits of the request."""
+        """Store a request for a protected name. The `seq` of its outcome is the four-digit number by which the teacher
+        recognises the request."""
         assert isinstance(command, SourcedCommand), index
         try:
             digits = self.owners.claim(index, entry.time, command)
@@ -277,9 +283,11 @@ class Chat:
         channel_id = topic_row.created
         new_name = command.text  # empty for a removal
         if not command.by_teacher:
+            # A channel without a creator belongs to everybody, so only the teacher may rename or remove it.
             if not row.creator:
                 return refused("channel_of_all", index)
-            # The teacher has passed the creator's name to this device unchecked, after the channel was created.
+            # The teacher gave the creator's name to another device after the channel was created, without checking who
+            # asked for it (see `protected_names`). That may be an impostor, who must not destroy the channel.
             if self.owners.is_admitted(command.user) and not self.owners.owned_at(command.user, channel_id):
                 return refused("not_creator", index)
         if command.change == "rename":
@@ -293,6 +301,8 @@ class Chat:
         return succeeded(index)
 
     def _set_channel_topic(self, index: int, command: ChannelCommand, channel_id: int, row: ChannelRow) -> Outcome:
+        """Set the line that describes a channel. A topic that the teacher sets is *pinned*: only the teacher can
+        replace it."""
         is_pinned = self.tables.get("pinned_topics", (channel_id,)) is not None
         if is_pinned and not command.by_teacher:
             return refused("topic_pinned", index)

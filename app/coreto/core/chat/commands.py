@@ -1,4 +1,5 @@
-"""Turns the write of a client into a command of the log.
+"""Turns the write of a client into a command of the log. Only the coordinator does this; `chat` applies the command on
+every server. `wire.log.Command` has a table of what `user`, `target` and `text` mean for each kind.
 
 To keep the log small, a message gets the simplest class that is enough:
 
@@ -38,12 +39,17 @@ from coreto.wire.services import (
 
 
 def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: ReplicatedLog) -> Command:
-    """Return the command for a write. What depends on the present state is decided here, and stored in the command."""
+    """Return the command for a write. `key` identifies the write among the broker's copies (see `deduplication`).
+
+    What depends on the present state is decided here, and stored in the command. For example, a message stays private
+    even if its receiver's name is freed later.
+    """
     request = incoming.request
     request_id = incoming.id
     by_teacher = incoming.source == TEACHER
     machine = "" if by_teacher else incoming.source
-    if isinstance(request, PublishText):  # several times as fast as `match`
+    # Hot path: for the most frequent write, `isinstance` is several times as fast as `match`.
+    if isinstance(request, PublishText):
         user = request.user
         if chat.owners.is_teacher(user):
             return MarkedCommand(
@@ -77,8 +83,11 @@ def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: Replicated
 
 
 def _channel_change_command(request: ChangeChannel, key: RequestKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
+    """`keeps_creator` and `uses_ids` are true in every new command. They are false only in the entries of earlier
+    releases, which are applied by the rules of their time."""
     machine = "" if incoming.source == TEACHER else incoming.source
     by_teacher = incoming.source == TEACHER or chat.owners.is_teacher(request.user)
+    # A topic that the teacher sets is pinned: only the teacher can replace it.
     pins = by_teacher and request.change == "topic" and request.text != ""
     return ChannelCommand(
         "change_channel",
@@ -114,8 +123,11 @@ def _moderate_command(request: Moderate, key: RequestKey, incoming: Incoming, lo
 
 
 def _login_target(user: str, chat: Chat) -> str:
-    """Return the target of a login: the user's name if a channel has had it, which allows the user to take it over, or
-    else an empty string."""
+    """Return the `target` of a login: usually empty, but the user's name if a channel has had that name.
+
+    It permits the user to take the name of a renamed or deleted channel. Earlier releases refused such a login, and
+    their entries, which lack the permission, must be refused again when the log is replayed.
+    """
     return user if has_channel_row(chat.tables, user) else ""
 
 

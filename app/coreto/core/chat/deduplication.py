@@ -1,10 +1,11 @@
 """Executes each write at most once, however often it is in the log (replication.md §7).
 
 A write can be logged twice for two reasons. The broker sends several copies of it: these have the same `RequestKey`
-(session_id, seq, first_unanswered). Or the client makes several *attempts*: these have the same `id`. The rules are
-tried in this order:
+(session_id, seq, first_unanswered). Or the client makes several *attempts*: these have the same `id`. `session_id`
+names one run of the broker, `seq` numbers its writes, and `first_unanswered` is the lowest `seq` that it may still send
+again. The rules are tried in this order:
 
-1. The session is unknown, or `seq` is below its highest `first_unanswered` so far: ignore the command.
+1. The session is unknown, or an earlier command of it had a `first_unanswered` above this `seq`: ignore the command.
 2. A command with this key was applied: return its outcome.
 3. The same request with the same id was applied: return its outcome.
 4. Otherwise execute the command.
@@ -34,7 +35,9 @@ from coreto.wire.log import Command, Entry, OldCommand
 SESSIONS_MAX = 64
 """Maximum sessions that are remembered."""
 ID_WINDOW = 1_048_576
-"""An `id` is remembered for at least this many log entries: 30 s at 35,000 entries per second."""
+"""An `id` is remembered for at least this many log entries: 30 s at 35,000 entries per second. The log is divided into
+*windows* of this length, and an id is stored under the number of its window. Only the current and the previous window
+are searched."""
 FORGET_EVERY = 1024
 """Expired ids are deleted each time this many entries have been applied."""
 

@@ -3,8 +3,10 @@
 Every command in the log keeps the version of the rules by which it is applied. An old log must still produce the same
 state, so these rules never change.
 
-For example, a client numbers the writes of its session 0, 1, 2 … After number 300, the outcomes of 45 to 300 are
-stored. A retry of number 40 is then refused, because nobody knows whether it was executed.
+Version 1 had two kinds of ids. An id `<session>:<number>` names a client's own session (not the broker's), and numbers
+its writes 0, 1, 2 … Any other id is remembered with its user, for `OLD_ID_WINDOW` entries. A session keeps only its
+latest outcomes. For example, after number 300, the outcomes of 45 to 300 are stored. A retry of number 40 is then
+refused, because nobody knows whether it was executed.
 """
 
 from __future__ import annotations
@@ -58,7 +60,13 @@ def split_old_id(text: str) -> OldId:
 
 
 class LegacyIds:
-    """Reads and changes the four tables of version 1."""
+    """Reads and changes the four tables of version 1.
+
+    sessions          (session)          -> the last number that has expired, the log index of the last use
+    session_outcomes  (session, number)  -> a hash of the command's content, and its outcome
+    ids               (user, id)         -> the same, for an id without a session
+    id_order          (log index)        -> (user, id), to delete the oldest ids first
+    """
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
@@ -66,7 +74,8 @@ class LegacyIds:
         """False if the tables are certainly empty."""
 
     def find_success(self, command: Command, *, after: int) -> Outcome | None:
-        """If version 1 has executed this request successfully after the log index `after`, return the outcome."""
+        """If version 1 has executed this request successfully after the log index `after`, return the outcome. A client
+        may repeat a write across an upgrade of the servers, so today's rules ask this too."""
         old_id = split_old_id(command.id)
         if old_id.number < 0:
             stored = self._find("ids", (command.user, command.id))

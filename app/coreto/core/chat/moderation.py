@@ -44,13 +44,15 @@ WRITERS_MAX = 4_096
 
 # A row of the table `moderation` has the key (kind, name), and one value. These are the kinds.
 _CLOSED = "closed"
-"""The class is closed. The value is the log index after which new users are not listed."""
+"""The class is closed. The value is the log index of the closing. Users who first log in after it are left out of the
+list of users until the class is opened again."""
 _SLOW = "slow"
 """Slow mode. The value is the seconds between two messages."""
 _MUTED = "muted"
 """A muted user. The value is the user's computer."""
 _MUTED_MACHINE = "muted_machine"
-"""A computer that is muted without a name. The value is the name that was used there."""
+"""A computer that is muted although its user's name is not. The row's name is the computer's address, and the value is
+the user name that was used there, by which the teacher unmutes it."""
 _HIDDEN = "hidden"
 """One hidden message; the name is its log index."""
 _HIDDEN_UNTIL = "hidden_until"
@@ -82,7 +84,11 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
 
 
 def row_for_muted_author(command: ModerateCommand, *, is_owner: bool) -> TableWrite:
-    """Return the row that mutes the author of a message. `is_owner`: whether the name's owner wrote it."""
+    """Return the row that mutes the author of a message.
+
+    `is_owner`: whether the name was protected, by its present owner, when the message was written. Only then is the
+    name known to be the author's. Otherwise only the computer is muted, if the log has its address.
+    """
     user = command.target
     machine = command.text
     if is_owner or not machine:
@@ -102,7 +108,8 @@ def listed_until(tables: Tables) -> int:
 
 
 def silencing_rule(tables: Tables, source: str) -> str:
-    """Return the rule by which a computer may change nothing now, or an empty string."""
+    """Return the key of the refusal for the computer `source` if the class is closed or the computer is muted.
+    Otherwise return an empty string."""
     decisions = tables.resident("moderation")
     if source == TEACHER:
         return ""
@@ -167,7 +174,8 @@ def visible_text(tables: Tables, index: int, user: str, text: str, catalogue: Ca
 
 
 def withholding_rule(tables: Tables, index: int, user: str, text: str) -> str:
-    """Return the rule of the note that replaces a text, or an empty string if the text is shown."""
+    """Return the key of the note that replaces a text, or an empty string if the text is shown. A text is *erased* if
+    `coreto erase` has removed it from the log, and *hidden* if the teacher has hidden it."""
     if text.startswith(ERASED):
         return "message_erased"
     decisions = tables.resident("moderation")
@@ -223,7 +231,8 @@ class Moderation:
         if source == TEACHER:
             return
         decisions = self._tables.resident("moderation")
-        # A muted student must not get a new name. A closed class and slow mode do not apply to these three requests.
+        # A muted student must not get another name: by a first login, by protecting a name, or by claiming one. These
+        # three requests are allowed in a closed class and in slow mode.
         if isinstance(request, Login) and not user_exists(self._tables, request.user):
             self._check_not_muted(decisions, request.user, source)
         if isinstance(request, Protect) and self._tables.get("owners", (request.user,)) is None:

@@ -1,8 +1,12 @@
 """Requests for protected names, from devices that lack the code (replication.md §7, "Requests for names").
 
-The student's device draws a new code and sends it with `claim`. The request gets four digits, which the device shows,
-so that the teacher can see whose request it is. It changes nothing for the name's owner until the teacher decides:
-`confirm` grants the request with these digits, and `admit` grants every request that nobody contests.
+A protected name can be used only with its secret *code* (see `protected_names`). A student who has lost the code asks
+the teacher for the name: the device makes up a new random code, and sends it with `claim`. The request gets four
+digits, which the device shows, so that the teacher can see whose request it is. It changes nothing for the name's owner
+until the teacher decides: `confirm` grants the request with these digits, and `admit` grants every request that is not
+*contested*. A request is contested if there is another one for the same name, or if the owner has written since.
+
+`time` is always that of a log entry when the table changes, so all servers agree on which requests have expired.
 """
 
 from __future__ import annotations
@@ -20,7 +24,8 @@ REQUEST_SECONDS = 900
 REQUESTS_MAX = 500
 """Maximum open requests."""
 REQUESTS_PER_MACHINE = 10
-"""Maximum open requests from one computer. There is no limit for a name: a classmate could use it up."""
+"""Maximum open requests from one computer. There is no such limit for each name, because a classmate could fill it and
+so block the real owner's request."""
 _DIGITS = range(1000, 10_000)
 
 
@@ -30,7 +35,7 @@ class NameRequest(NamedTuple):
     user: str
     code_hash: str
     digits: int
-    """No other open request for this name has the same."""
+    """The number that the device shows. No other open request for this name has the same."""
     time: float
     machine: str
     has_owner_written: int = 0

@@ -21,8 +21,8 @@ class Outcome(NamedTuple):
     position: int
     """The log index at which the command was executed. A retry has the index of the first attempt."""
     seq: int
-    """The number of the stored message in its channel, or among the direct messages to its receiver. A login and a
-    claim return another number here (see `Chat`)."""
+    """The number of the stored message in its channel, or among the direct messages to its receiver. For a login, it is
+    the number of direct messages that the user has. For a claim to a name, it is the four digits of the claim."""
 
 
 Execute = Callable[[int, Entry, Command], Outcome]
@@ -38,7 +38,11 @@ def refused(rule: str, index: int) -> Outcome:
 
 
 def content_digest(command: Command) -> int:
-    """Return a 62-bit hash of a command's content, without its key and `id`."""
+    """Return a hash of a command's content, without its key and `id`.
+
+    A command counts as a retry only if both its `id` and this hash are the same (see `deduplication`). The hash has 62
+    bits, so that it fits into an integer of SQLite.
+    """
     fields: tuple[object, ...] = (command.kind, command.user, command.target, command.text)
     if isinstance(command, PlaceCommand):
         fields += (command.read, command.joined)

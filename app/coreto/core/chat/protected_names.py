@@ -41,7 +41,7 @@ NAMES_MAX = 2_000
 NAMES_PER_MACHINE = 10
 """Maximum names that are protected from one computer."""
 DISPLACED_OWNERS_MAX = 40
-"""Maximum codes that can take one name back: the first one, and the latest ones."""
+"""Maximum displaced owners that are remembered for one name. The original owner and the latest ones are kept."""
 
 
 class Owner(NamedTuple):
@@ -53,7 +53,7 @@ class Owner(NamedTuple):
     machine: str = ""
     """The address of the computer from which they did."""
     is_teacher: int = 0
-    """1 if one of the teacher's programs protected the name. They all can use it without the code."""
+    """1 if one of the teacher's programs protected the name. All of those programs can then use it without the code."""
 
 
 class Owners:
@@ -119,7 +119,12 @@ class Owners:
             self._check_unprotected(user, incoming)
 
     def _check_protected(self, user: str, owner: Owner, incoming: Incoming) -> None:
-        """Allow the owner; a displaced owner who takes the name back; and the teacher under the teacher's own name."""
+        """Allow a request under a protected name in three cases:
+
+        - It has the current code.
+        - It is a `protect` with the code of a displaced owner, who takes the name back.
+        - The name is the teacher's, and the request comes from one of the teacher's programs, and is no `protect`.
+        """
         has_current_code = compare_digest(owner.code_hash, incoming.code_hash)
         if has_current_code:
             return
@@ -222,7 +227,8 @@ class Owners:
         self.claims.close(user)
 
     def _confirm(self, user: str, code_hash: str) -> None:
-        """Give a name, with all its messages, the only code that works from now on."""
+        """Make `code_hash` the only code of a name. Its holder counts as the original owner, and so can read all the
+        name's private messages."""
         original_owner = self._end_disputes(user)
         self._set_owner(user, original_owner._replace(code_hash=code_hash))
 

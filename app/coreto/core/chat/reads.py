@@ -2,6 +2,10 @@
 
 The tables say which messages exist, and at which log index. Their texts are read from the log.
 A text that a reader may not see is replaced with a note.
+
+`users` and `channels` list names, `history` returns a page of messages, and `places` lists a user's conversations with
+their unread counts. `search` has its own module. A channel's id is the log index of its creation (`created`), and stays
+the same when the channel is renamed.
 """
 
 from __future__ import annotations
@@ -32,7 +36,8 @@ from coreto.wire.services import Channels, History, Incoming, OtherChannel, Plac
 READ_POSITIONS_MAX = 10_000
 """Maximum rows of the table `places` that are read for one user."""
 IGNORED_SCANNED_MAX = 2_000
-"""Maximum messages of ignored users that one `places` request reads past, in all conversations together."""
+"""Maximum messages of ignored users that one `places` request skips while it counts unread messages, in all
+conversations together."""
 ACTIVE_ENTRIES = 500
 """Number of log entries in which `places` looks for active users."""
 ACTIVE_SECONDS = 600.0
@@ -95,7 +100,8 @@ def list_names(request: Users | Channels, chat: Chat) -> dict[str, Any]:
 
 
 def _protection_lists(chat: Chat) -> dict[str, list[str]]:
-    """Return the protected names, and those among them that are the teacher's or with an admitted device."""
+    """Return the protected names. Also list those that are the teacher's, and those that the teacher has given to
+    another device without confirming it (see `protected_names`)."""
     protected = chat.owners.names()
     if not protected:
         return {}
@@ -118,7 +124,8 @@ def _listed_names(kind: str, after: str, page_rows: int, chat: Chat) -> Iterator
 
 
 def _is_listed(user: str, first_login: int, chat: Chat) -> bool:
-    """Whether others see a user whose first login has this log index. A closed class hides its newcomers."""
+    """Whether a user appears in lists. `first_login` is a log index. While the class is closed, users who first logged
+    in after the closing are left out."""
     closed_at = listed_until(chat.tables)
     return not closed_at or first_login < closed_at or chat.owners.is_teacher(user)
 
@@ -136,7 +143,8 @@ def _count_fitting(texts: Iterable[str]) -> int:
 
 
 def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, Any]]:
-    """Return the topics with their authors, and the new names, of the channels after `after`, up to `last`.
+    """For the channels whose names sort after `after` and up to `last`, return their topics (the lines that describe
+    them) and who set these. For former channels in that range, return the names that they got.
 
     An empty `after` or `last` means no bound. Texts that do not fit into a reply are left out.
     """
@@ -236,8 +244,11 @@ def _current_channel_name(request: History, chat: Chat) -> str:
 def _channel_history(
     request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue, *, is_current: bool
 ) -> dict[str, Any]:
-    """Return a page of a channel's messages, with its id, topic and new name. `is_current`: whether no other server can
-    have newer messages."""
+    """Return a page of a channel's messages, with its id, topic and new name.
+
+    `is_current`: whether our tables are known to have every committed write. Only then does a request beyond the last
+    message show that the channel was created again, and not merely that this server is behind.
+    """
     name = _current_channel_name(request, chat)
     if not name:
         answer = {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
@@ -265,7 +276,8 @@ def _channel_history(
 def _other_pages(
     request: History, first_messages: list[dict[str, Any]], chat: Chat, log: ReplicatedLog, catalogue: Catalogue
 ) -> list[dict[str, Any] | None]:
-    """Return a page for each of `request.others`, or None for one without news.
+    """Return a page for each further channel of the request (`others`), or None for one without news. So a client can
+    read many channels with one request.
 
     All pages share the limits of one reply. A channel that finds no room gets no messages, and `more`.
     """
@@ -279,7 +291,8 @@ def _other_pages(
         limit = min(request.limit, rows_left)
         page_request = History(other.channel, after=other.after, limit=limit, created=other.created)
         page = _channel_history(page_request, chat, log, catalogue, is_current=False)
-        page.pop("topic", None)  # a hundred of them would not fit
+        # The topics of many channels together would not fit into one reply.
+        page.pop("topic", None)
         messages = page.get("messages", [])
         rows_left -= len(messages)
         bytes_left -= sum(map(message_bytes, messages))
@@ -346,11 +359,13 @@ def _load_messages(locations: Iterable[MessageLocation], log: ReplicatedLog) -> 
 
 
 def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: Catalogue) -> None:
-    """Replace the text with a note if `reader` may not see it. The message stays: clients wait for every seq."""
+    """Replace the text with a note if `reader` may not see it. The message itself stays in the page, because a client
+    takes a gap in the `seq` numbers for a lost message."""
     rule = withholding_rule(chat.tables, message["index"], _author(message), message["message"])
     if not is_readable(message, reader, chat.owners):
         rule = "message_private"
-        # With the real id, the reader could send a guess of the text, and see whether it counts as a retry.
+        # Hide the id too. Otherwise the reader could send a guessed text with that id, and learn from the reply whether
+        # it counts as a retry, which means that the guess is right.
         message["id"] = str(message["index"])
     if rule:
         message["message"] = catalogue.sentence(rule)
@@ -368,7 +383,8 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     """Return a user's conversations, most recently joined first, and the active users.
 
     Each conversation includes the number of its unread messages. If `after` is set, return only the conversations that
-    changed after this log index.
+    changed after this log index. A reply has at most `PLACES_MAX` of the user's stored conversations, and names the
+    rest in `omitted`; the client asks for those with `only`. A request with neither field is an *overview*.
     """
     # 1. Choose the conversations. The row with the empty name says how far the user has read all of them.
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
@@ -424,7 +440,11 @@ def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:
 
 
 class _UnreadFinder:
-    """Finds the unread messages for one `places` request. Those of ignored users do not count towards `UNREAD_MAX`."""
+    """Finds the unread messages for one `places` request.
+
+    It reads the newest `UNREAD_MAX` messages of a conversation. Messages of users whom the reader ignores are skipped
+    without counting towards that limit, so that a flood of them does not hide the others.
+    """
 
     def __init__(self, request: Places, chat: Chat, log: ReplicatedLog) -> None:
         self._reader = request.user

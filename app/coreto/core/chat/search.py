@@ -4,11 +4,13 @@ The inverted index (`word_index`) has *segments*, each for a range of log entrie
 *bitmap* of its entries. A search goes through the segments from the newest to the oldest, and intersects the bitmaps of
 its words. Entries that are in no segment yet are read from the log, so the result never depends on the index.
 
-One request does a limited amount of *work*, an estimate of processor time, because the server does nothing else
-meanwhile. The reply says where to go on, and any server can do that.
+The server does nothing else during a search, so one request does a limited amount of *work*. Work is an estimate of
+processor time, because a state machine cannot read a clock. The reply has the log index at which to continue, and any
+server can continue there.
 
 The index has every message command of the log, also refused, repeated and hidden ones, under the name that the channel
-had then. So each match is looked up in the tables `messages` and `moderation`.
+had then. So each match is looked up in the tables `messages` and `moderation`. The index also has the *head* of each
+message: its author, and its channel or receiver.
 """
 
 from __future__ import annotations
@@ -30,11 +32,13 @@ from coreto.wire.names import comparable
 from coreto.wire.services import Search
 
 WORK_MAX = 16_000_000
-"""Maximum work for one request, in bytes of a vocabulary that are scanned: about 20 ms."""
+"""Maximum work for one request: about 20 ms. The unit of work is the time to scan one byte of a segment's list of
+words."""
 LOG_ENTRIES = 256
 """Entries that are read from the log at once, where there is no segment."""
 FEW_MATCHES = 8
-"""With more matches in a segment, those of other conversations and of hidden users are removed before any is read."""
+"""If a segment has more matches than this, they are first filtered by their heads, which removes other conversations
+and hidden users. For fewer matches, it is cheaper to read them from the log."""
 _WORK_OF_ENTRY = 3_000
 """The work to read one of many consecutive entries from the log."""
 _WORK_OF_MATCH = 30_000
@@ -158,13 +162,14 @@ class _Search:
         return not self._conversations or conversation in self._conversations
 
     def _is_direct_chat_searched(self, sender: str, receiver: str) -> bool:
-        """The user's own name as a conversation means all messages to the user."""
+        """Whether the direct messages from `sender` to `receiver` are searched. Users search only their own. For Ana,
+        the conversation "@bia" means both directions between her and Bia, and "@ana" means all messages to her."""
         if self._user not in (sender, receiver):
             return False
         return self._is_searched(f"@{receiver}") or (receiver == self._user and self._is_searched(f"@{sender}"))
 
     def _direct_seq(self, index: int, sender: str, receiver: str) -> int:
-        """Return the seq of a direct message, or 0."""
+        """Return the seq of the direct message at `index`, or 0 if it was not stored or is not searched."""
         if not self._is_direct_chat_searched(sender, receiver):
             return 0
         self._work += _WORK_OF_LOOKUP
@@ -194,6 +199,7 @@ class _Search:
         if name not in self._channels_by_old_name:
             exists = channel_exists(self._tables, name)
             channels = [name] if exists else []
+            # True if the channel has always had this name, and no other channel had it before.
             is_only_bearer = exists and self._chat.messages_key(name) == name and not self._was_renamed(name)
             if not is_only_bearer:
                 channels += [channel for channel in self._renamed_channels() if channel != name]

@@ -6,6 +6,10 @@ index `checkpoint` are on disk. After a restart, the later entries of the log ar
 The changes in memory form *layers*. With two disk writes under way, a read goes through these from right to left:
 
     disk | layer of write 7 | layer of write 8 | new changes
+
+Rows are read in two ways besides `get` and `scan`. `read_next` goes through a whole table in steps, and verifies its
+checksum (`checksums`). `track` collects the rows that change meanwhile. The search for damage uses the first, and the
+sender of a snapshot uses both.
 """
 
 from __future__ import annotations
@@ -60,21 +64,25 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 """
 
 LOCAL = ("search", "postings", "checksums")
-"""The tables that each server fills at a time of its own. They are no part of the state hash."""
+"""The tables that each server fills whenever it suits that server: the search index and the checksums. Their rows may
+differ between servers, so they are no part of the state hash."""
 GROWING = ("messages", "conversations", "requests")
-"""The tables that grow with each message. `put` only adds rows to them, so a write need not look for old ones."""
+"""The tables that grow with each message. To update a checksum, a write needs the old value of each row, which would
+cost a read from disk. In these tables `put` may only add new rows, so there is none. `replace` changes or deletes a
+row, and is given its old value."""
 CHECKED = (*(name for name in TABLES if name not in LOCAL + GROWING), *GROWING)
 """The tables with a checksum, the small ones first. In the index of words, each row has a checksum of its own."""
 RESIDENT = ("moderation", "owners", "earlier_owners", "name_requests", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
 CACHED = ("topics", "channels", "machines")
-"""The tables with a cache."""
+"""The tables of which recently read rows are kept in memory."""
 CACHED_ROWS_MAX = 8_192
 """Maximum rows in the cache of one table."""
 
 Changes = dict[str, dict[Key, Value | None]]
 """The latest change of each row, by table and key. None deletes the row."""
 _NOT_CACHED: Value = ("not cached",)
+"""Marks a miss in the cache, where None means that the row is known not to exist."""
 _NO_LIMIT = 1 << 40
 
 
@@ -87,7 +95,8 @@ class Tables:
         self.checkpoint = checkpoint
         self.digest = digest
         self.changes: list[tuple[str, Key, Value | None]] = []
-        """The changes of the entry that is being applied, in order."""
+        """The changes of the entry that is being applied, in order. `Chat.apply` adds them to the state hash, and
+        clears the list."""
         self._layers = [_no_changes()]
         """All changes that may not be on disk yet: those of each disk write under way, then the new ones."""
         self._in_flight: list[int] = []
@@ -160,7 +169,7 @@ class Tables:
         self.put(table, key, value)
 
     def put_local(self, table: str, key: Key, value: Value) -> None:
-        """Store a row that is not part of the state hash, because each server derives it at a time of its own."""
+        """Store a row of one of the `LOCAL` tables, without adding it to the state hash."""
         self._layers[-1][table][key] = value
 
     def scan(

@@ -1,6 +1,7 @@
 """Looks up users and channels.
 
-The table `topics` has a row for each one that exists, because both are names to which messages are sent.
+Both are *topics*: names to which messages are sent. So they share the table `topics`, whose keys are ("user", name) and
+("channel", name).
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """An index of the words in the log, in segments (replication.md §8, "Search").
 
-This is an inverted index. A *segment* covers consecutive entries of the log. It has each different word of their
-messages once, with the entries in which that word occurs. Users search for parts of words, so a search scans this
-vocabulary, which is much shorter than the texts, and reads the entries only for the words that match. A second
-vocabulary has the *heads* of the messages: who wrote to whom.
+This is an inverted index. A *segment* covers consecutive entries of the log. Its *vocabulary* has each different word
+of their messages once, with the entries in which that word occurs. Users search for parts of words, so a search scans
+this vocabulary, which is much shorter than the texts, and reads the entries only for the words that match. A second
+vocabulary has the *heads* of the messages: who wrote to whom. A *term* is a word or a head, and its *posting* is the
+set of its entries.
 
 The *offset* of an entry is its log index minus the segment's `first`. A set of entries is a list of offsets, or a
 *bitmap*: an integer whose bit n stands for offset n. For example, a segment begins at index 100, and the entries 100
@@ -11,6 +12,9 @@ and 102 have the word "hello". Its offsets are 0 and 2, and its bitmap 0b101.
 
 The newest segment is in memory and grows. When it is full, it is stored in the tables `search` and `postings`, and
 never changes again.
+
+`Indexer` builds the segments while the server has nothing else to do, and `search` reads them. The index may lag behind
+the log, or be damaged: `search` then reads the log itself.
 """
 
 from __future__ import annotations
@@ -49,17 +53,18 @@ COMMON_FROM = 512
 """A term in this many entries of a segment is stored with a bitmap, and others with a list of offsets."""
 
 QUIET_SECONDS = 0.05
-"""Entries are added after this long without a new entry, and again after each such pause."""
+"""Indexing must not slow down the chat. So it begins after this long without a new entry, and rests this long between
+two turns."""
 SAVE_SECONDS = 2.0
 """A segment that is not full is stored after this long without a new entry."""
 STEP_ENTRIES = 1024
-"""Entries are added when this many wait."""
+"""Entries are added to the index in *steps* of this many. Fewer are left to `search`, which reads them from the log."""
 STEPS_AT_ONCE = 4
-"""Maximum steps after one pause."""
+"""Maximum steps in one turn."""
 BYTES_AT_ONCE = 256 * 1024
-"""Maximum bytes that these steps add and store."""
+"""Maximum bytes that the steps of one turn add and store."""
 
-# UTF-8 has neither of these bytes.
+# A stored vocabulary is one string of bytes, with these separators. UTF-8 never uses them, so no term contains one.
 _TERM_SEPARATOR = b"\xfe"
 _PAGE_SEPARATOR = b"\xff"
 
@@ -120,7 +125,8 @@ class Segment(Protocol):
     first: int
     last: int
     work: int
-    """Grows with every call: by the bytes of a vocabulary that could be scanned in the same time."""
+    """An estimate of the processor time that the calls so far have taken. Its unit is the time to scan one byte of a
+    vocabulary. `search` stops when it has used too much."""
 
     def with_word(self, part: bytes) -> int:
         """Return the bitmap of the entries that have a word which contains `part`."""
@@ -211,8 +217,9 @@ class GrowingSegment:
 class StoredSegment:
     """A row of the table `search`; implements `Segment`.
 
-    The row has two vocabularies, the words and the heads, each divided into pages. The pages are numbered through, and
-    each has a row in the table `postings`, with a `_Posting` for each of its terms.
+    The row has two vocabularies, the words and the heads, each divided into pages. The pages are numbered from 0, first
+    those of the words and then those of the heads. Each has a row in the table `postings`, with a `_Posting` for each
+    of its terms.
     """
 
     def __init__(self, tables: Tables, first: int, last: int, words: bytes, heads: bytes) -> None:
@@ -264,8 +271,8 @@ class StoredSegment:
         return words_and_heads
 
     def _union(self, matches_by_page: dict[int, list[bool]]) -> int:
-        """Return the bitmap of the entries that have a matching term. The argument says of each term in some pages
-        whether it matches."""
+        """Return the bitmap of the entries that have a matching term. `matches_by_page`: for some page numbers, whether
+        each term of that page matches."""
         bitmap = 0
         offset_lists = []
         for page_number, matches in matches_by_page.items():
@@ -275,7 +282,8 @@ class StoredSegment:
             self.work += _WORK_OF_PAGE
             postings = self._read_page(page_number)
             if len(postings) != len(matches):
-                return full_bitmap(self.last - self.first + 1)  # the page is damaged, so the log has to decide
+                # The page is damaged. Return all entries, so that `search` reads each of them from the log.
+                return full_bitmap(self.last - self.first + 1)
             for is_match, (kind, entries) in zip(matches, postings, strict=True):
                 if is_match and kind == _BITMAP:
                     bitmap |= int.from_bytes(entries, "little")
@@ -358,7 +366,7 @@ def _bitmap_of(offsets: bytes | bytearray) -> int:
 
 
 class Indexer:
-    """Adds entries to the index while none arrive or are applied."""
+    """Adds the applied entries to the index, in the pauses when the log does not grow."""
 
     def __init__(self, chat: Chat, log: ReplicatedLog, segment_entries: int) -> None:
         self._chat = chat
@@ -368,7 +376,8 @@ class Indexer:
         stored = self._stored_before(chat.applied + 1)
         self._growing = GrowingSegment(stored.last + 1 if stored else 1, segment_entries)
         self._resumable = stored
-        """The segment that was stored last before the start. It grows again when there are entries to add."""
+        """The last segment that was stored before this server started. If it is not full, `_resume` loads it when there
+        are entries to add, so that restarts do not leave many small segments."""
         self._last_saved = self._growing.last
         """The tables have the index up to this entry."""
         self._progress: tuple[int, int] | None = None
@@ -384,9 +393,9 @@ class Indexer:
     def fill(self, now: float) -> bool:
         """Do the work that is due, and return whether the tables have new rows. There are three cases:
 
-        - The log has grown a moment ago: nothing is due.
-        - A whole step of entries waits: add some steps. A segment that gets full is stored.
-        - Fewer wait, and the pause is long: store the growing segment as it is.
+        - The log has grown less than `QUIET_SECONDS` ago: do nothing.
+        - At least `STEP_ENTRIES` entries are not indexed: add some steps. A segment that gets full is stored.
+        - Fewer are missing, and the log has not grown for `SAVE_SECONDS`: store the growing segment as it is.
         """
         progress = self._log.last.index, self._chat.applied
         if progress != self._progress:
