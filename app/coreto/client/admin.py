@@ -1,4 +1,7 @@
-"""The election and the announcement of the course's admin tool, for `coreto admin` and for the prompt."""
+"""Two commands for operators, in `coreto admin` and at the prompt: ask for an election, and announce a coordinator.
+
+Both come from the admin tool of the course, so the servers may also be those that students have written.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,9 @@ def request_election(
 ) -> ElectionOutcome:
     """Ask each of the servers to hold an election, and wait until they agree on a coordinator.
 
-    A server that is cut off never agrees. So a majority of the voters is enough, counting those among the `witnesses`.
+    They agree if all servers that answer name the same coordinator. But a server that is cut off never agrees. So it is
+    also enough that a majority of the voters names it. `witnesses`: further servers that count for that majority. They
+    are asked only for their status, and not for an election.
     """
     others = [witness for witness in witnesses if witness.name not in {server.name for server in servers}]
 
@@ -75,7 +80,7 @@ def announce_coordinator(context: Context, proxy: str, server: ListedServer, key
 
 
 def _majority_coordinator(replies: Sequence[ServerAnswer]) -> Coordinator | None:
-    """Return the coordinator that most of its voters follow. Only Coreto's servers report voters."""
+    """Return the coordinator that a majority of its voters follows, or None. Only Coreto's servers report voters."""
     statuses = [read_status(reply.answer.data) for reply in replies if reply.answer is not None]
     for leader in (status for status in statuses if status.is_coordinator):
         followers = {status.name for status in statuses if status.coordinator == leader.name}

@@ -1,4 +1,5 @@
-"""Checks the arguments that a program gives to the library. Each error names the argument to change."""
+"""Checks the arguments that a program gives to the library. Each function raises an `ArgumentError` that names the
+argument to change; `argument` is that name."""
 
 from __future__ import annotations
 
@@ -57,7 +58,7 @@ def check_choice(argument: str, value: object, choices: Sequence[str]) -> None:
 
 
 def check_type(argument: str, value: object, *types: type) -> None:
-    """The error names the first of the `types`."""
+    """Require a value of one of the `types`. The error message names only the first of them."""
     if not isinstance(value, types):
         raise ArgumentError(
             _(
@@ -118,7 +119,10 @@ def names(value: str | Iterable[str]) -> list[str]:
 
 
 def start_seqs(after: object, topics: list[str]) -> dict[str, int]:
-    """Return the seq after which a subscription begins, for each topic for which `after` gives one."""
+    """Interpret the argument `after` of `Client.subscribe`: None, one seq, or a dictionary from names to seqs.
+
+    Return the seq after which the subscription begins, by topic. A topic that is left out begins at its end.
+    """
     if after is None:
         return {}
     if not isinstance(after, Mapping):

@@ -1,10 +1,11 @@
 """Lets a task of asyncio wait for ZeroMQ sockets, without a thread of its own.
 
 A ZeroMQ socket has a file descriptor that becomes readable when something has happened since the socket was last used.
-The event loop watches a duplicate of it. So any thread may close the socket meanwhile, and several tasks may wait for
-the same one.
+Each wait gives the event loop its own duplicate of that descriptor. So any thread may close the socket meanwhile, and
+several tasks may wait for the same socket.
 
-On Windows the default event loop cannot watch descriptors, and the other one at most 512. There, threads watch them.
+On Windows, asyncio's default event loop cannot watch descriptors. There a helper thread (`_Watcher`) does it, with a
+`SelectorEventLoop`. That can watch at most 512, so there may be several such threads.
 """
 
 from __future__ import annotations
@@ -36,7 +37,8 @@ class AsyncWait:
 
     def watch(self, sockets: Sequence[Socket]) -> None:
         """Let the next wait end when one of these sockets has a message."""
-        if any(map(has_message, sockets)):  # a descriptor does not signal that again
+        # A descriptor does not signal a message that is waiting already, so look for one first.
+        if any(map(has_message, sockets)):
             self._has_news.set()
             return
         for zmq_socket in sockets:
@@ -106,7 +108,8 @@ class _Watcher:
         return watcher
 
     def close(self, descriptors: list[int]) -> None:
-        with self._lock:  # so the thread removes these before it adds those that take their room
+        """Stop watching these descriptors, and close them."""
+        with self._lock:  # so that the thread removes these before it adds others in their place
             self._descriptor_count -= len(descriptors)
             self._loop.call_soon_threadsafe(_close_descriptors, self._loop, descriptors)
 

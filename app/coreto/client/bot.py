@@ -31,7 +31,8 @@ def bot_names(count: int, taken_names: Collection[str] = (), prefix: str = PREFI
 
 
 def current_writers(client: Client) -> set[str]:
-    """Watch the bots' channels for `WATCH_SECONDS`, and return the users who write in them meanwhile."""
+    """Watch the bots' channels for `WATCH_SECONDS`, and return the users who write in them meanwhile. New bots avoid
+    these names, because other bots may be running under them."""
     last_seqs = {}
     for channel in set(CHANNELS) & set(client.channels()):
         last_seqs[channel] = max((row.seq or 0 for row in client.history(channel=channel, limit=1)), default=0)

@@ -4,9 +4,11 @@ A `Client` sends one request at a time, and a message may wait for seconds durin
 several clients, which do not wait for each other:
 
 - itself, for the user's commands;
-- `_poll_client`, for the first contact of a check of the cluster's state, and for names;
+- `_poll_client`, for what the prompt asks by itself: the first request of `check_cluster`, and `names`;
 - `_admin`, for the user's questions about the cluster;
 - `background`, for other requests that the user does not wait for.
+
+Its subscriptions run in a further thread, the *inbox* (see `client.inbox`). The page uses this class too.
 """
 
 from __future__ import annotations
@@ -57,7 +59,8 @@ REFERENCE_MS = 5000
 """Maximum wait for a reply from the reference, in milliseconds."""
 
 POLL_SETTINGS = msgspec.structs.replace(DEFAULTS, client_deadline=DEFAULTS.broker_budget + 0.5)
-"""Settings of `check_cluster` and `background`. Their time limit is a little longer than the broker's."""
+"""Settings of `_poll_client` and `background`. The broker answers every request within `broker_budget`, if only with an
+error, and their time limit is a little longer than that."""
 
 REFERENCE_FIRST_MS = 2000
 """Maximum wait for the reference if the servers can be asked instead, in milliseconds."""
@@ -160,8 +163,8 @@ class NetworkChat(Client):
     # Time limits.
 
     def serve_person(self) -> None:
-        """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
-        reports a move to another cluster."""
+        """From now on, use the short time limits for a person at a prompt, who would otherwise think that it has
+        frozen. Also stop logging the warning that another cluster answers, because the prompt shows that itself."""
         self.directory.on_other_cluster = lambda warning: None
         self._is_interactive = True
 
@@ -203,6 +206,7 @@ class NetworkChat(Client):
                 raise
             self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
             return _as_rows(live_servers)
+        # Only Coreto's servers fill the directory. Servers that students have written get no extra requests from us.
         is_coreto_cluster = bool(self.directory.servers)  # a group's own system must get no further request
         if not rows and is_coreto_cluster:  # the reference may be cut off from all servers
             return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
@@ -295,9 +299,12 @@ class NetworkChat(Client):
     def check_cluster(
         self, memory: Memory | None = None, processes: Processes | None = None, *, is_regular: bool = False
     ) -> CheckResult:
-        """Ask the cluster for its state now. Raise `ClientError` if no server of Coreto's is known, and none answers.
+        """Ask the cluster for its state now (see `core.health.check`). Raise `ClientError` if no server of Coreto's is
+        known, and none answers.
 
-        `memory` is from the previous result. A regular check keeps its connections, and waits for the previous one.
+        `memory`: what the previous check has found, from its result. `processes`: the supervisor's report of which
+        roles run. `is_regular`: whether this is one of the periodic checks. Those reuse their connections, so they run
+        one at a time. Any other check opens its own connections, and need not wait.
         """
         memory = memory or Memory()
         if is_regular:
@@ -308,7 +315,10 @@ class NetworkChat(Client):
 
     def _check(self, checker: ClusterChecker, memory: Memory, processes: Processes | None) -> CheckResult:
         first_answer = None
-        if not self.directory.servers or self._has_broker_moved(memory):  # a client knows how to find the way in
+        # The checker asks only addresses that it is given. If we know no server, or our broker seems to have moved,
+        # first send an ordinary request: a `Client` searches for a working address, and its reply updates the
+        # directory.
+        if not self.directory.servers or self._has_broker_moved(memory):
             sent_at = time.perf_counter()
             first_answer = Answer(self._first_status(), sent_at, time.perf_counter())
         directory = self.directory
@@ -320,11 +330,12 @@ class NetworkChat(Client):
             own_servers=directory.own_servers,
             allowance=directory.round_trips.allowance,
         )
+        # Only Coreto's servers report voters. Any other answer is from an external system, such as that of students.
         external_answer = first_answer if first_answer and not read_status(first_answer.data).voters else None
         if external_answer:
             check.on_external_status(external_answer.data, time.monotonic())
         reference = directory.address_of("reference", self._reference)
-        # A group's own system gets no further connection.
+        # The proxy of an external system is not probed with an extra connection.
         proxy = "" if external_answer else self._inbox.proxy_address
         result = checker.run(check, self._current_broker, reference, self._inbox.proxy_contact, proxy)
         if not external_answer:
@@ -333,7 +344,8 @@ class NetworkChat(Client):
         return msgspec.structs.replace(result, offset=offset, reply=external_answer.data)
 
     def _first_status(self) -> dict[str, Any]:
-        """A server of the course need not know `status`. Its refusal shows that it answers."""
+        """Return the reply to `status`. An external server may not know that service. Its refusal still shows that it
+        answers, and then the result is empty."""
         try:
             return self._poll_client.status()
         except RefusedError as refusal:
@@ -343,7 +355,8 @@ class NetworkChat(Client):
             return {}
 
     def _has_broker_moved(self, memory: Memory) -> bool:
-        """Whether our broker passes nothing on, and servers that answer name one on another computer."""
+        """Whether the previous check suggests that another machine has taken over: our broker did not answer ("silent")
+        or reached no server ("stranded"), but servers did answer, and they name a broker on another computer."""
         listed_broker = self.directory.latest.roles.get("broker") if self.directory.latest else None
         if not listed_broker or memory.state.broker not in ("silent", "stranded") or memory.state.service == "silent":
             return False

@@ -3,6 +3,9 @@
 Each public method builds a request, and passes it down this chain, in the caller's thread:
 
     `SocketGuard` (one thread at a time) -> `Session` (retries) -> `SessionDriver` (sockets) -> broker or server
+
+An *operation* is one call of a public method. It may need several requests, such as the pages of a long history, and
+`give_up` cancels them together. Read `ask`, `_ask` and `_exchange` for the path of a request.
 """
 
 from __future__ import annotations
@@ -57,9 +60,11 @@ from coreto.wire.timestamps import TimestampKind
 CONNECT_SECONDS = 3.0
 """Maximum wait for the connection to the broker."""
 SEARCH_SECONDS = 7.0
-"""The same for a client of a cluster that has already answered this process: it may have to try each server in turn."""
+"""Replaces `CONNECT_SECONDS` if the directory already knows the cluster: the client may have to try each server in
+turn."""
 SILENT_SECONDS = 5.0
-"""The same while another computer neither accepts nor refuses the connection, because the network may be slow."""
+"""Replaces `CONNECT_SECONDS` while another computer neither accepts nor refuses the connection: the network may be
+slow."""
 ELECTION_SECONDS = 5.0
 ELECTION_POLL_SECONDS = 0.1
 """Maximum wait of `election` for a coordinator, and the pause between two of its requests."""
@@ -155,7 +160,7 @@ class Client:
         self._subscriptions: weakref.WeakValueDictionary[int, Subscription] = weakref.WeakValueDictionary()
         self._connect_seconds = SEARCH_SECONDS if self._cluster_id() else CONNECT_SECONDS
         self._operation_token = new_cancel_token()
-        """The token that cancels the operation which has used the sockets last."""
+        """Cancels the current operation: the one that has most recently used the sockets."""
         self._lifetime_token = new_cancel_token()
         """Cancels all operations, also later ones."""
         self.replied_at = ""
@@ -339,7 +344,11 @@ class Client:
     def _subscription_state(
         self, names: dict[str, str], start_seqs: dict[str, int], *, is_direct: bool
     ) -> SubscriptionState:
-        """Ask where each topic ends. `names`: for each topic, its name as the program has spelt it."""
+        """Ask for the latest message of each topic, and return the state with which a subscription begins.
+
+        `names`: for each topic, its name as the program has spelt it. One request asks about all topics: the first in
+        its usual fields, and the rest in `others`. The reply may leave some out; those are asked about again.
+        """
         ask = self._begin_operation()
         state = SubscriptionState(cursors=[], cluster="", index=0)
         last_pages: dict[str, HistoryPage] = {}
@@ -435,6 +444,8 @@ class Client:
         return Pager(self._begin_operation(), self.address)
 
     def _ask(self, token: CancelToken, service: str, data: dict[str, Any]) -> dict[str, Any]:
+        """Send one request of an operation, with the code of its user's name if we know one. Return the reply's
+        data."""
         arguments.check_request(data)
         data = self.codes.added_to(service, data)
         try:

@@ -41,8 +41,9 @@ def set_clock_of(
 ) -> tuple[ListedServer, float]:
     """Set the clock of a server, given by name or rank. Return the server and its new time.
 
-    Without the cluster's `key`, servers on other computers refuse a time far from the true one, and any time
-    in a closed class.
+    The request goes first to the server's port for clients. In a cluster with a key, that port refuses a time far from
+    the true one, and any time from a sender that the teacher has silenced (muted, or by closing the class). If we have
+    the `key`, we then repeat the request at the port for peers, which accepts it.
     """
     server = find(servers, name_or_rank)
     try:
@@ -56,7 +57,9 @@ def set_clock_of(
 
 
 def clock_row(reply: ServerAnswer) -> dict[str, Any]:
-    """Return the table row of one clock. Times are in seconds, the drift is in ppm, and unknown values are None."""
+    """Return the table row of one clock. `offset` is how far it is ahead of this computer's clock, as we have just
+    measured. The `SYNCHRONIZATION_KEYS` are what the server itself reports. Times are in seconds, the drift is in parts
+    per million, and unknown values are None."""
     row: dict[str, Any] = {"name": reply.server.name, "rank": reply.server.rank}
     row |= dict.fromkeys(("time", "offset", "round_trip", *SYNCHRONIZATION_KEYS))
     answer = reply.answer

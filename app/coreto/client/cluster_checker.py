@@ -1,4 +1,11 @@
-"""Carries the questions of a `ClusterCheck` over sockets, all at the same time, in the caller's thread."""
+"""The driver of a `ClusterCheck`, the state machine that finds out whether a cluster is healthy (`core.health.check`).
+
+A check asks *questions*: a `status` request to the broker or to a server, or `list` to the reference. This file sends
+them, all at the same time and in the caller's thread, and passes the replies back. Each question has its own socket,
+because a reply does not say which request it answers.
+
+The proxy answers no requests. It is tested with a *probe*: a new connection, whose handshake shows that the proxy runs.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +35,14 @@ from coreto.wire.server_list import SERVER_LIST_KEY
 from coreto.wire.timestamps import TimestampKind
 
 OFFSET_ROUND_TRIP_MAX = 1.0
-"""Maximum round trip for measuring a clock, in seconds."""
+"""A reply that took longer than this many seconds is too imprecise to compare the server's clock with ours."""
 PROXY_SECONDS = 2.0
-"""A proxy that has neither accepted nor refused a connection this long into a check does not answer."""
+"""Seconds into a check after which a proxy counts as down, if it has neither accepted nor refused our connection."""
 PROBE_SECONDS = 6.0
 """Seconds between two probes of the proxy while nothing is wrong."""
 PING_LEVEL = "ping"
-"""No such level of reading exists, so the broker refuses the request at once."""
+"""An invalid `level` for a request. The broker refuses it at once, without asking a server. That refusal shows that the
+broker itself runs."""
 REPLIES_MAX = 16
 """Maximum replies that are read from one socket at a time."""
 
@@ -60,13 +68,17 @@ class ClusterChecker:
         self._timestamp = timestamp
         self._token = token
         self._sockets: dict[Question, Socket] = {}
-        """By question, with the address filled in."""
+        """The socket of each question. Here a question always has its address, also one for the broker or the
+        reference."""
         self._unanswered: Counter[Question] = Counter()
+        """How many requests on each question's socket have had no reply."""
         self._sent_at: dict[Question, float] = {}
+        """When the oldest of those was sent, by `time.perf_counter`."""
         self._reused: set[Question] = set()
         """The questions whose socket was opened for an earlier check."""
         self._offset: float | None = None
         self._reply: dict[str, Any] = {}
+        """`_offset` and `_reply` are collected for the `CheckResult` of the current check."""
         self._probe: ProxyProbe | None = None
         self._probed_at = -math.inf
 
@@ -75,10 +87,12 @@ class ClusterChecker:
     ) -> CheckResult:
         """Run a check to its end; raise `GivenUpError` if it is cancelled.
 
-        `has_proxy`: whether a subscriber's connection is open. `proxy`: the address for a `ProxyProbe`, if any.
+        `broker`, `reference`, `proxy`: addresses. If `proxy` is empty, no probe is made. `has_proxy` returns whether
+        the caller's own subscriber is connected to the proxy, or None if that is not known yet. The check uses this
+        unless it waits for a probe.
         """
         addresses = {BROKER: broker, REFERENCE: reference}
-        asked: dict[Question, Question] = {}
+        asked: dict[Question, Question] = {}  # for each question with its address: the check's own form of it
         self._reused = set(self._sockets)
         self._offset = None
         self._reply = {}
@@ -112,8 +126,12 @@ class ClusterChecker:
         return CheckResult(check.observations(), check.memory(), self._offset, self._reply)
 
     def _probe_proxy(self, address: str, *, is_trusted: bool) -> ProxyProbe | None:
-        """Start a probe if one is due, and return it if this check must wait for it. A proxy that has answered so far
-        has until the next probe, because a new connection may take seconds on a network that loses packets."""
+        """Start a probe if one is due. Return it if this check must wait for its result, or else None.
+
+        `is_trusted`: whether the proxy has worked so far. If not, each check starts a probe and waits for it. A trusted
+        proxy is probed only every `PROBE_SECONDS`, and the check does not wait: on a network that loses packets, a new
+        connection may take seconds. Only if that probe is still unanswered when the next is due, the check waits.
+        """
         now = time.monotonic()
         if self._probe is not None and self._probe.has_answered():
             self._close_probe()
@@ -135,7 +153,9 @@ class ClusterChecker:
             self._close(question)
 
     def _send(self, question: Question) -> None:
-        if self._unanswered[question] and question in self._reused:  # inside a process, ZeroMQ does not reconnect
+        # Repeat a question on a new socket if the old one is from an earlier check. The role may have restarted since,
+        # and inside one process ZeroMQ does not reconnect.
+        if self._unanswered[question] and question in self._reused:
             self._close(question)
         if question not in self._sockets:
             try:
@@ -147,6 +167,7 @@ class ClusterChecker:
         data: dict[str, Any] = {"level": "linear", SERVER_LIST_KEY: True} if question.is_linear else {}
         if question.is_ping:
             data = {"level": PING_LEVEL}
+        # A check without sockets from an earlier one, such as the first, also asks each server for its list of servers.
         if question.target not in (BROKER, REFERENCE) and not self._reused:
             data[SERVER_LIST_KEY] = True
         send(self._sockets[question], (DELIMITER, write_request(service, data, 1, time.time(), self._timestamp)))
@@ -155,6 +176,7 @@ class ClusterChecker:
         self._unanswered[question] += 1
 
     def _receive(self, deadline: float, probe: ProxyProbe | None) -> list[tuple[Question, dict[str, Any]]]:
+        """Wait until `deadline` at most for replies, and return them. An event of the probe also ends the wait."""
         timeout = max(0.0, deadline - time.monotonic())
         awaited = {socket: question for question, socket in self._sockets.items() if self._unanswered[question]}
         monitors = probe.sockets if probe else []
@@ -180,9 +202,10 @@ class ClusterChecker:
 
     def _measure(self, question: Question, answer: Answer) -> None:
         """Take the network's round trip, the clock's offset and the best reply from an answer."""
+        # The reference answers at once, and a reused connection needs no handshake. So this time is the network's.
         if question.target == REFERENCE and question in self._reused and is_network_address(question.address):
             self._directory.round_trips.add(answer.round_trip)
-        if "voters" not in answer.data:
+        if "voters" not in answer.data:  # not the status of one of Coreto's servers
             return
         if answer.data.get("role") == "coordinator" or self._reply.get("role") != "coordinator":
             self._reply = answer.data
@@ -196,8 +219,11 @@ class ClusterChecker:
 
 
 def _proven_offset(answer: Answer) -> float | None:
-    """Return by how much a server's clock is at least ahead or behind. The reading may be wrong by half its round trip,
-    which is long on a busy computer."""
+    """Return by how many seconds a server's clock is at least ahead (positive) or behind.
+
+    A reading may be wrong by half its round trip, which is long on a busy computer. So that much is taken off: a
+    reading of +0.5 s with a round trip of 0.4 s proves only +0.3 s.
+    """
     offset = answer.clock_offset(TIMESTAMP_KEY)
     if offset is None:
         return None

@@ -1,4 +1,7 @@
-"""Reads the whole status of each server, for tables that show its figures."""
+"""Takes a *survey*: asks each server for its whole status, for the prompt's tables of the servers' figures.
+
+It only collects the replies. Whether the cluster is healthy is decided by a check (see `cluster_checker`).
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,9 @@ class SurveyedServer(msgspec.Struct, frozen=True):
     name: str
     rank: int
     status: dict[str, Any] = {}
+    """The data of the server's reply to `status`."""
     offset: float | None = None
+    """Seconds by which the server's clock is ahead of this computer's."""
     round_trip: float | None = None
     """Seconds from the request to the reply."""
     received_at: float = 0.0

@@ -1,14 +1,20 @@
 """The connections of one client: to the broker, or to a server while the broker is down.
 
 The *endpoint* is where requests go: "broker" or "server". The state machine `EndpointChoice` chooses it, and
-`Connections` is its driver: it opens and closes the sockets, and reports to it what happens.
+`Connections` is its driver: it opens and closes the sockets, and reports to it what happens. Each request is sent with
+a *token*, a first frame that comes back with the reply and so identifies it.
 
 The teacher's programs prove who they are with their ZeroMQ routing id. This *proof* is a secret, so such a client is
 careful about where it connects (`_may_connect_to`).
 
-Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. All clients of
-a process share what they learn through one `Directory`. Its list is the one that counts; `endpoint_choice.server_list`
-is this client's working copy. So after a take-over, the next reply of any server leads the client to the new broker.
+Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. Clients share
+what they learn through a `Directory`. Its list is the one that counts; `endpoint_choice.server_list` is this client's
+working copy. For example, when another machine takes over from the broker's:
+
+1. The broker does not answer, so `EndpointChoice` turns to a server.
+2. That server's reply has a list with the new broker. `_share_server_list` passes it to the directory.
+3. `_reconnect_if_broker_moved` stores the new addresses in `directory.moved_roles`.
+4. It closes the connection to the old broker, and `_open_broker` connects to the new one.
 """
 
 from __future__ import annotations
@@ -44,7 +50,7 @@ REOPEN_SECONDS = 0.05
 TIMED_REQUESTS_MAX = 64
 """Maximum requests of one connection whose round trip is being measured."""
 _PROBE_TOKEN = b"hello"
-"""The token of a probe (see `core.client.endpoint_choice`)."""
+"""The token of a probe, with which `EndpointChoice` tests an endpoint. Those of other requests are numbers."""
 _EVENT_BYTES = 2
 """A message of a socket's monitor begins with the number of the event, in this many bytes."""
 _CONNECTED = int(zmq.EVENT_CONNECTED)
@@ -87,7 +93,8 @@ class Reply(NamedTuple):
 
 
 class Connection:
-    """A socket with one connection, and the monitor that reports on it."""
+    """A socket with one connection, and its *monitor*: a second socket, on which ZeroMQ reports the `events` of that
+    connection, such as that it has opened or broken."""
 
     def __init__(
         self,
@@ -114,8 +121,9 @@ class Connection:
             ping_timeout_ms=ping_timeout_ms,
         )
         self.monitor = self.socket.get_monitor_socket()
-        # Nobody reads the monitor of an idle client. A forwarded port whose cluster is down accepts and closes every
-        # connection, and once the monitor's queue were full, ZeroMQ's only I/O thread would wait for ever.
+        # The monitor's queue gets no limit. Nobody reads it while the client is idle, and events may keep coming: a
+        # forwarded port whose cluster is down accepts and closes every connection. With a full queue, ZeroMQ's only I/O
+        # thread would block for ever.
         self.monitor.rcvhwm = 0
 
     def events(self) -> list[int]:
@@ -207,6 +215,8 @@ class Connections:
         """Whether any endpoint was reached since `open`."""
         self.on_opened: Callable[[Connection], None] = lambda connection: None
         self.on_closing: Callable[[Connection], None] = lambda connection: None
+        """Called after a connection is opened, and before it is closed, for an owner that waits on the sockets
+        itself."""
 
     @property
     def sockets(self) -> list[Socket]:
@@ -239,7 +249,9 @@ class Connections:
     def replies(self, now: float) -> Iterator[Reply]:
         """Yield the replies that have arrived, and take note of connections that were made or broken."""
         for endpoint, connection in list(self._connections.items()):
-            events = connection.events()  # first, so that no reply is closed together with its connection
+            # Read the events before the replies. In the other order, a reply could arrive after we have looked, then
+            # the disconnect, and we would close the connection with that reply unread.
+            events = connection.events()
             for event in events:
                 self._on_event(endpoint, event, now)
             for frames in receive_all(connection.socket, DRAIN_MAX):
@@ -329,7 +341,7 @@ class Connections:
             config.directory.moved_roles = {} if stays_on_this_host else roles
         connection = self._connections.get("broker")
         if connection and connection.address != self._broker_address():
-            self._on_connection_lost("broker", now, is_reachable=True)  # as we expect, at its new address
+            self._on_connection_lost("broker", now, is_reachable=True)  # reconnects at once, at the new address
 
     def _broker_address(self) -> str:
         address = self._config.directory.address_of("broker", self._config.broker)

@@ -1,4 +1,8 @@
-"""Waits until the servers follow one coordinator, for scenarios. A screen asks `core.health` instead."""
+"""Waits until a majority of the servers follows one coordinator, by asking each server for its status.
+
+Failure scenarios use this between their steps. The prompt and the page do not: they show the fuller result of a check
+(see `cluster_checker`).
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ STATUS_TIMEOUT_MS = 1000
 def wait_established(context: Context, addresses: Mapping[str, str], seconds: float) -> str:
     """Wait until a majority of the servers reports the same coordinator, and return its name.
 
-    Raise `TimedOutError` if that takes too long.
+    `addresses`: the servers that the caller knows, by name. Raise `TimedOutError` if that takes more than `seconds`.
     """
     deadline = time.monotonic() + seconds
     servers = [ListedServer(name, 0, address, coordinator=False) for name, address in addresses.items()]
@@ -32,7 +36,8 @@ def wait_established(context: Context, addresses: Mapping[str, str], seconds: fl
         next_poll_at = time.monotonic() + POLL_INTERVAL
         statuses = _statuses(context, servers, STATUS_TIMEOUT_MS)
         voters = _reported_voters(statuses) or set(addresses)
-        if not voters <= addresses.keys():  # some are on other machines
+        # If there are voters that the caller does not know, as in a lab, find them through the servers that it knows.
+        if not voters <= addresses.keys():
             statuses = _statuses(context, Directory.of_servers(dict(addresses)).ask_servers(context), STATUS_TIMEOUT_MS)
         voter_statuses = {name: statuses[name] for name in voters & statuses.keys()}
         if coordinator := _majority_coordinator(voter_statuses, len(voters)):

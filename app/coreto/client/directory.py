@@ -1,8 +1,12 @@
-"""Where a cluster is. All clients of a process share one directory, and any address that works yields the others.
+"""Remembers where the roles of a cluster are. From any one address that works, it learns all the others.
 
 On request, a server adds a `ServerList` to its reply: the id of its cluster, and the addresses of the servers and of
-the shared roles (broker, proxy, reference, journal). The directory keeps the latest list. So a client finds the servers
-even while the broker and the reference are down.
+the shared roles (broker, proxy, reference, journal). The `Directory` keeps the latest list. So a client finds the
+servers even while the broker and the reference are down. Clients that belong together, such as those of one prompt,
+share one directory.
+
+In a lab, another machine may *take over* the shared roles. A client learns their new addresses in one of two ways: from
+the servers' lists (`moved_roles`), or, on the machine that was replaced, from its own launcher (`successor`).
 """
 
 from __future__ import annotations
@@ -31,22 +35,24 @@ SILENT_SECONDS = 3.5
 UNLISTED_TIMEOUT_MS = 300
 """Like `SERVER_TIMEOUT_MS`, for a server that the reference does not list. Short, because most of those are down."""
 ROUNDS_MAX = 3
-"""Rounds of requests that find every server: any server names the coordinator, which names the learners."""
+"""Rounds of requests that `ask_servers` needs to find every server: the first server names the coordinator, the
+coordinator names the learners, and the learners answer in the third round."""
 
 
 class Directory:
-    """The latest addresses that any client of this process has learnt. May be used from any thread."""
+    """The latest addresses that any of the clients which share this object has learnt. May be used from any thread."""
 
     def __init__(self, latest: ServerList | None = None) -> None:
         self.latest = latest
         self.moved_roles: Mapping[str, str] = {}
-        """The new addresses of `broker`, `proxy`, `reference` and `journal`, once their machine has been replaced."""
+        """The new addresses of `broker`, `proxy`, `reference` and `journal` after a take-over; else empty."""
         self.successor: Callable[[], Mapping[str, str]] = dict  # by default, `dict()`: an empty mapping
-        """Returns those addresses if it is this very computer that has been replaced, and else an empty mapping. The
+        """Returns the same addresses if the take-over has replaced this very computer, and else an empty mapping. The
         clients of a replaced computer do not have the teacher's rights."""
         self.own_servers: Mapping[str, str] = {}
-        """The servers with which this directory began."""
+        """The addresses given to `of_servers`, by name: usually the servers that run on this computer."""
         self.round_trips = RoundTrips()
+        """How slow the network is; timeouts are extended by that."""
         self.on_other_cluster: Callable[[str], None] = log_warning
         """Called with a warning when the clients have moved to another cluster."""
 
@@ -163,10 +169,11 @@ def log_warning(text: str) -> None:
 def listening(
     addresses: Sequence[str], timeout_ms: int = SERVER_TIMEOUT_MS, *, allow_slow_network: bool = False
 ) -> list[str]:
-    """Return the addresses that accept a connection. ZeroMQ does not report a refusal: it would keep trying.
+    """Return the addresses that accept a plain TCP connection. ZeroMQ would hide a refusal, and keep trying.
 
-    With `allow_slow_network`, the wait only begins with the first answer, which may take `SILENT_SECONDS`. So a dead
-    computer is judged against the others, and a slow network is not taken for many dead computers.
+    With `allow_slow_network`, wait up to `SILENT_SECONDS` for the first address to accept or refuse, and only from then
+    on `timeout_ms` for the others. So on a slow network, where all answers are late, the computers do not count as
+    dead, and on a fast one a dead computer still costs only `timeout_ms`.
     """
     return list(_time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network))
 
@@ -191,7 +198,9 @@ def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_n
             is_first_result = count == 0
             if allow_slow_network and is_first_result:  # the others get the usual time from here on
                 deadline = time.monotonic() + timeout
-    probes.close(0)  # a lookup of a name cannot be cancelled, and the others end within `probe_timeout`
+    # Do not wait for the remaining threads. They end within `probe_timeout`, unless they are looking up a host name,
+    # which cannot be cancelled.
+    probes.close(0)
     return {address: connect_times[address] for address in addresses if address in connect_times}
 
 

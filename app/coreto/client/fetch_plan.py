@@ -1,15 +1,23 @@
 """Decides which `history` requests (*fetches*) a subscription sends, and when. It has no sockets and no clock.
 
-One fetch names many topics, so a subscription to 100 channels sends as few as one to a single channel. A server before
-0.7.0 answers only for the first topic; then the topics take turns.
+A subscription gets its messages only by fetching them. A publication from the proxy is merely a *hint* that a topic has
+news. `SubscriptionDriver` passes in the hints and the replies, and sends the fetches. Each topic has a `TopicReader`,
+which knows how far it has been read. A reply has a *page* of messages for each topic; the page says `more` if not all
+of them fitted.
 
-There are two kinds of fetches. Each has its own pace, and one of each may be under way, so neither waits for the other:
+One fetch names many topics: the first in its usual fields, and the rest in `others`. So 100 channels need no more
+requests than one. A server before 0.7.0 ignores `others`; then the topics take turns to be the first.
+
+There are two kinds of fetches. Each has its own *pace*, a minimum time between two of them, which keeps the client
+below the broker's rate limit. One of each kind may be under way, so neither waits for the other:
 
 - An *urgent* fetch asks for topics that are known to have news: a hint has come, or a page had `more`.
-- A *routine* fetch asks for topics that may have news, because hints can be lost.
+- A *routine* fetch asks for the other topics now and then, because hints can be lost.
 
-"Was this fetch sent after that call began?" is answered by numbering the fetches. Times cannot answer it: on Windows
-the clock moves in steps of 15.6 ms, in which a program can poll, publish, and poll again.
+A *poll* is a call for a message whose time is up, such as `receive(timeout=0)`. Before it may report that there is no
+message, each topic needs a reply to a fetch that was sent after the call began. Fetches are numbered to decide that.
+Times would not do: on Windows the clock moves in steps of 15.6 ms, in which a program can poll, publish, and poll
+again.
 """
 
 from __future__ import annotations
@@ -27,16 +35,17 @@ from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
 
 LOCAL_PACE = 0.005
-"""Seconds between two urgent fetches from a local cluster, for each message of the latest reply, up to `FETCH_PACE`. So
-a single message comes quickly, and a busy topic is read in batches."""
+"""The pace of urgent fetches if only this computer reaches the cluster: this many seconds for each message in the
+latest reply, but at most `FETCH_PACE`. So a single message comes quickly, and a busy topic is read in batches."""
 REMOTE_STALENESS = 0.08
-"""If the cluster is not local, a poll may miss the messages of this many seconds: with one step of Windows's clock,
-0.1. So `receive(timeout=0)` in a loop stays below the rate limit."""
+"""If the cluster is not local, a poll also accepts a fetch that was sent this many seconds before it. Otherwise
+`receive(timeout=0)` in a loop would exceed the rate limit. With one step of Windows's clock, a poll may thus miss the
+messages of the last 0.1 s."""
 BUSY_ROUTINE_PACE = 0.25
-"""Seconds between two routine fetches of single topics while there are urgent ones too. Together they make 24 requests
-a second, and the rate limit is 25."""
+"""The pace of routine fetches while there are urgent ones too, if a server ignores `others`. That makes 4 routine and
+20 urgent fetches a second, and the rate limit is 25."""
 MESSAGES_AHEAD_MAX = 2 * HISTORY_ROWS_MAX
-"""Maximum messages that are unread or on their way."""
+"""Maximum messages that are unread or on their way. Each fetch under way counts as a full page."""
 
 
 class SubscriptionState(msgspec.Struct):
@@ -44,26 +53,28 @@ class SubscriptionState(msgspec.Struct):
 
     cursors: list[Cursor]
     cluster: str
+    """The id of the cluster at the time of subscribing. The cursors mean nothing in another cluster."""
     index: int
-    """The greatest log index in a reply. A server that is further behind may not know a channel yet."""
+    """The greatest log index in any reply. Each fetch demands a server that has come as far, because one that is behind
+    may not know a channel yet."""
     unread: deque[Publication] = msgspec.field(default_factory=deque)
     outage: str = ""
     """A warning, while the cluster does not serve requests."""
     fetch_count: int = 0
     """The number of the latest fetch."""
     reads_others: bool = True
-    """Whether the latest fetch of several topics was answered for all of them."""
+    """Whether the servers understand `others`, going by the latest fetch of several topics."""
 
 
 class Call(NamedTuple):
-    """When the program asked for a message. A *poll* is a call whose time is up."""
+    """When the program asked for a message: the monotonic time, and the number of the latest fetch before that."""
 
     time: float
     fetch_count: int
 
 
 class PlannedFetch(NamedTuple):
-    """A request about the first of `readers`, which names the rest in `others`."""
+    """One fetch, about the topics of `readers`. `is_linear`: whether its reply must reflect every committed write."""
 
     number: int
     readers: list[TopicReader]
@@ -112,7 +123,11 @@ class FetchPlan:
         return not self._incomplete_readers(poll)
 
     def due_fetches(self, now: float, tail_poll_at: float, poll: Call | None = None) -> Iterator[PlannedFetch]:
-        """Yield the fetches to send now. Every topic must have been asked about since the time `tail_poll_at`."""
+        """Yield the fetches to send now: at most one of each kind.
+
+        A topic needs a routine fetch if its latest complete one was sent before `tail_poll_at`, which the caller
+        advances at regular intervals. While `poll` waits, the topics that it still lacks are fetched instead.
+        """
         self.deadline = math.inf
         if not self._has_come(self._paused_until, now):
             return
@@ -145,6 +160,7 @@ class FetchPlan:
                 reader.on_complete(fetch.number, fetch.sent_at, first_page.index, is_linear=fetch.is_linear)
             else:
                 reader.fall_behind(state.fetch_count)
+        # These topics got no page, because the server has ignored `others`.
         for reader in fetch.readers[len(pages) :]:
             if 0 < first_page.index <= reader.complete_index:  # the log has not grown, so no topic has
                 reader.on_complete(fetch.number, fetch.sent_at, first_page.index, is_linear=fetch.is_linear)
@@ -158,7 +174,8 @@ class FetchPlan:
         self._end(fetch)
         for reader in fetch.readers:
             if reader.has_news or reader is fetch.readers[0]:
-                reader.hint_index = 0  # without a majority, no linear read would ever succeed
+                # Forget the hint, so that the repeat is not linear: without a majority, that would never succeed.
+                reader.hint_index = 0
                 reader.fall_behind(self._state.fetch_count)
 
     def pause(self, now: float) -> None:
@@ -170,6 +187,7 @@ class FetchPlan:
         self.readers.remove(reader)
 
     def _incomplete_readers(self, poll: Call) -> list[TopicReader]:
+        """Return the topics that must be fetched before a poll may report that there is no message."""
         fresh_since = math.inf if self._is_local else poll.time - REMOTE_STALENESS * self.fetches_per_round
         return [
             reader
@@ -182,13 +200,14 @@ class FetchPlan:
         skips_pace = self._is_local and is_polled
         if not wanted or not (skips_pace or self._has_come(self._next_urgent_at, now)):
             return None
-        # Only the coordinator is sure to have an announced message. A follower learns of the commit a moment later.
+        # After a hint, read from the coordinator. A follower learns of the commit a moment later, and might not return
+        # the announced message yet.
         is_linear = any(reader.hint_index for reader in wanted)
         if self._is_local:
             return self._plan(wanted, [], now, is_urgent=True, is_linear=is_linear)
         if self.fetches_per_round > 1:
             self._next_routine_at = self._last_routine_at + BUSY_ROUTINE_PACE
-        # Under a rate limit, requests are dear. So this one serves as a routine fetch too.
+        # Under a rate limit, save requests: add all other topics, so that this fetch serves as a routine one too.
         rest = [reader for reader in self.readers if not reader.has_news]
         return self._plan(wanted, rest, now, is_urgent=True, is_linear=is_linear)
 
@@ -203,14 +222,16 @@ class FetchPlan:
     def _plan(
         self, wanted: list[TopicReader], rest: list[TopicReader], now: float, *, is_urgent: bool, is_linear: bool
     ) -> PlannedFetch:
-        """The topic that has waited longest comes first, because only the first is sure to find room in the reply."""
+        """Make the next fetch, for the topics in `wanted` and then those in `rest`. Of `wanted`, the one that has
+        waited longest comes first, because only the first topic is sure to find room in the reply."""
         readers = sorted(wanted, key=lambda reader: reader.served_in) + rest
         self._state.fetch_count += 1
         positions = [reader.position() for reader in readers]
         return PlannedFetch(self._state.fetch_count, readers, positions, now, is_urgent, is_linear)
 
     def _has_come(self, time: float, now: float) -> bool:
-        """Whether `time` has come. If not, it becomes the deadline."""
+        """Whether `time` has come. If not, set `deadline` to that time at the latest, so that the caller tries
+        again."""
         if now < time:
             self.deadline = min(self.deadline, time)
         return now >= time
@@ -234,7 +255,8 @@ class FetchPlan:
             self._routine = None
 
     def _take_page(self, reader: TopicReader, page: HistoryPage, fetch_number: int) -> bool:
-        """Return whether the topic has no further messages."""
+        """Add the new messages of a page to the unread ones. Return whether the topic is complete; if not, it must be
+        fetched again."""
         cursor = reader.cursor
         if reader.is_gone(page):
             return False

@@ -1,5 +1,8 @@
 """A thread that subscribes to topics, puts their messages in order, and fetches missing ones from the history.
 
+The prompt and the page get their messages from it, through `NetworkChat`. Users' programs use a `Subscription` instead,
+which has no thread.
+
 Several clients in one process (for example those of the browser tabs) can share the thread. Each client is a *reader*
 with its own topics and messages.
 
@@ -89,7 +92,8 @@ class _Reader:
         self.subscribed: set[str] = set()
         self.codes = Codes()
         self.dropped = 0
-        """Messages of external servers that found no room, and that no history has."""
+        """How many publications were dropped because `received` was full. Only those of external servers are counted:
+        they have no number, so they cannot be fetched from a history later."""
 
     @property
     def is_full(self) -> bool:
@@ -133,6 +137,7 @@ class InboxWorker(Worker):
         self._has_proxy = True
         """The latest state that the connection to the proxy has reported; True before its first report."""
         self._has_proxy_report = False
+        """Whether that connection has reported anything yet."""
         self._proxy_lost_at = 0.0
         """When `_has_proxy` turned false. It has no meaning while that is true."""
         self.on_arrival: dict[int, Callable[[], None]] = {}
@@ -185,7 +190,8 @@ class InboxWorker(Worker):
 
     @property
     def has_proxy(self) -> bool:
-        """False if the proxy cannot be reached, although the network has had time enough for a new connection."""
+        """Whether the proxy is connected. On a slow network, a loss counts only after the time that reconnecting
+        takes."""
         return self._has_proxy or time.monotonic() < self._proxy_lost_at + self.directory.round_trips.allowance
 
     @property
@@ -279,9 +285,11 @@ class InboxWorker(Worker):
         return min(deadlines, default=float("inf"))
 
     def _check_proxy(self, now: float) -> None:
+        """Follow the proxy to a new address, and tell each inbox when the connection breaks or returns. While it is
+        down, the inboxes fetch the history at short intervals instead."""
         is_kept = self._proxy.update(self.proxy_address)
-        if not is_kept:
-            for reader in self._readers.values():  # the history has what is published in between
+        if not is_kept:  # the connection was replaced, so publications may have been missed
+            for reader in self._readers.values():
                 reader.inbox.on_proxy(now, is_up=False)
         for is_up in self._proxy.state_changes():
             if self._has_proxy:

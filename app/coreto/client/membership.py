@@ -1,7 +1,8 @@
 """Lists the voters and learners, and promotes or demotes them (docs/design/replication.md §9).
 
-Only the coordinator can change who votes. So each request asks the reference for the coordinator, and goes directly to
-that server. During an election there is none, so the lookup is repeated a few times.
+Both kinds of servers are *members*; a learner copies the log, but has no vote. Only the coordinator can change who
+votes. So each request asks the reference for the coordinator, and goes directly to that server. During an election
+there is none, so the lookup is repeated a few times.
 """
 
 from __future__ import annotations
@@ -55,7 +56,11 @@ class Members(msgspec.Struct, frozen=True):
 
     @property
     def has_all_voters(self) -> bool:
-        """Whether each voter runs. A learner with a voter's name has lost its disk, and does not vote yet."""
+        """Whether every voter is running.
+
+        A server that has lost its disk comes back as a learner, while its former replica is still a voter of the same
+        name. So a name in both lists does not count as running.
+        """
         live_names = {server.name for server in self.listed}
         return set(self.voters) <= live_names - set(self.learners)
 
@@ -145,8 +150,10 @@ class Membership:
     def _wait_for_fresh_liveness(self, members: Members) -> None:
         """Wait until each server has either answered the coordinator since now, or counts as down there.
 
-        A server that was killed a moment ago still counts as alive, and a change that relies on it could leave no
-        majority (rule M3 of replication.md). Say that we have waited 0.3 s, and `quorum_timeout` is 1 s:
+        The coordinator removes a voter only if a majority of the remaining voters is alive (rule M3 of
+        docs/design/replication.md). But a server that was killed a moment ago still counts as alive there, until it has
+        been silent for `quorum_timeout`. A change that relies on it could leave no majority. Say that we have waited
+        0.3 s, and `quorum_timeout` is 1 s:
 
             silent for 0.1 s   alive: it has answered since we began
             silent for 0.5 s   in doubt: it may have died just before we began, so we go on waiting
@@ -256,7 +263,8 @@ class Membership:
 
 
 def _is_in_doubt(silence: float, *, seconds_waited: float) -> bool:
-    """Whether a server that has not answered the coordinator for `silence` seconds may be dead without its knowing."""
+    """Whether a server that has not answered the coordinator for `silence` seconds may be dead, although the
+    coordinator still counts it as alive."""
     has_answered_meanwhile = silence < seconds_waited
     counts_as_down = silence >= DEFAULTS.quorum_timeout
     return not has_answered_meanwhile and not counts_as_down

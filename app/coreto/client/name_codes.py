@@ -1,4 +1,7 @@
-"""The codes that a client knows for protected names."""
+"""The name codes that a client knows. A name code is the password of a protected user name.
+
+A login does not authorize later requests, so `Codes.added_to` puts the code into each one that acts for that user.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from coreto.wire.services import USER_FIELDS
 
 
 class Codes:
-    """One thread changes the codes; others may read them."""
+    """The code of each name. One thread changes the codes; others may read them."""
 
     def __init__(self) -> None:
         self._codes: dict[str, str] = {}
@@ -21,6 +24,7 @@ class Codes:
         return self._codes.get(stored_name(user), "")
 
     def __contains__(self, code: object) -> bool:
+        """Whether this is the code of any name. The values are copied, because another thread may change them."""
         return code in tuple(self._codes.values())
 
     def keep(self, user: str, code: str) -> None:

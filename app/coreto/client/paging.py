@@ -39,10 +39,12 @@ class Pager:
         self._address = address
 
     def history(self, query: Data, limit: int) -> list[Publication]:
-        """Return the first `limit` messages after `query["after"]`, or else the last `limit`; the oldest first."""
+        """Return the first `limit` messages after `query["after"]`; without that key, the last `limit`. The oldest
+        comes first."""
         channel = query.get("channel", "")
         is_forward = "after" in query
-        counts_by_index = "peer" in query and not channel  # the two directions of a chat have separate seqs
+        # In a direct chat, each direction has its own seqs. So there the position of a page is a log index.
+        counts_by_index = "peer" in query and not channel
         messages: list[Publication] = []
         while True:
             data = self._ask("history", query | {"limit": min(limit - len(messages), HISTORY_ROWS_MAX)})
@@ -89,7 +91,7 @@ class Pager:
         """Return the conversations of a user.
 
         A reply describes the first `PLACES_MAX` conversations, and lists only the names of the others as `omitted`.
-        `with_omitted`: ask for those too.
+        `with_omitted`: ask for those too, by naming them in `only`.
         """
         data = self._ask("places", query)
         state = self._parse_places(data)
@@ -103,7 +105,8 @@ class Pager:
             conversations += page.places
             if page.partial:
                 state = msgspec.structs.replace(state, partial=True)
-        conversations += state.places[PLACES_MAX:]  # other direct chats with unread messages come last
+        # After those, the first reply may describe further direct chats that have unread messages. They stay last.
+        conversations += state.places[PLACES_MAX:]
         without_repeats = {conversation.place: conversation for conversation in conversations}
         return msgspec.structs.replace(state, places=tuple(without_repeats.values()))
 

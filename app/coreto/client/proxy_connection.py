@@ -1,8 +1,9 @@
 """A subscriber's connection to the proxy. It follows the proxy to a new address, and notices a pulled cable.
 
 A pulled cable closes no connection. So ZeroMQ sends *pings* (heartbeats) to a proxy on another computer, and drops the
-connection if they are not answered in time. The timeout follows the measured round trips: with a worst round trip of
-0.5 s it must be at least 1,500 ms, and so it is 2,400 ms, twice `PING_TIMEOUT_MS`.
+connection if they are not answered in time. The timeout begins at `PING_TIMEOUT_MS`, and is doubled until it is at
+least three times the slowest recent round trip. For example, if that is 0.5 s, 1,200 ms is too short, and the timeout
+becomes 2,400 ms. A new timeout needs a new socket, so the coarse steps keep reconnects rare.
 
 A subscriber that may stop reading needs a limited queue, and so cannot have pings (see `net.zmtp_heartbeats`).
 """
@@ -20,8 +21,8 @@ from coreto.net.security import is_network_address
 from coreto.net.sockets import AddressError, Context, Frames, Socket, receive_all
 
 PING_TIMEOUT_MS = 1_200
-"""On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
-the history takes its place, so a false alarm loses no message."""
+"""On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. The
+subscriber then fetches the history at short intervals, so a false alarm loses no message."""
 PING_ROUND_TRIPS = 3
 """On a slow network, that timeout is at least this many round trips."""
 PING_SLACK = 4
@@ -31,8 +32,11 @@ _PROBE_EVENTS = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_CONNECT_RETRIED
 
 
 class ProxyProbe:
-    """A new connection that shows whether the proxy answers. An open one proves nothing, and neither does a TCP
-    connect: the system accepts those for a suspended process too. Only ZeroMQ's handshake needs the program."""
+    """Tests whether the proxy runs, by opening a new connection and waiting for ZeroMQ's handshake.
+
+    Nothing less would do. If the proxy's process is suspended, its old connections stay open, and the operating system
+    even accepts new TCP connections for it. Only the handshake needs the program itself.
+    """
 
     def __init__(self, context: Context, address: str) -> None:
         self._has_answered: bool | None = None
@@ -48,7 +52,7 @@ class ProxyProbe:
         return [self._connection.monitor] if self._connection else []
 
     def has_answered(self) -> bool | None:
-        """Return None while the connection is neither made nor refused."""
+        """Return True after the handshake, False if the connection has failed, and None while neither has happened."""
         if self._connection is not None and (events := self._connection.events()):
             self._has_answered = zmq.EVENT_HANDSHAKE_SUCCEEDED in events
         if self._has_answered:

@@ -1,4 +1,7 @@
-"""The servers on the reference's list, and requests sent directly to them."""
+"""Reads the reference's list of live servers, and sends a request to several of those servers at the same time.
+
+The requests go to each server's own port, without the broker and without retries (see `direct_requests`).
+"""
 
 from __future__ import annotations
 
@@ -82,7 +85,10 @@ def ask_each(
     timeout_ms: int = 0,
     data: dict[str, Any] | None = None,
 ) -> list[ServerAnswer]:
-    """Send a request to several servers at the same time; return a reply or an error for each."""
+    """Send a request to several servers at the same time; return a reply or an error for each, in their order.
+
+    Each request blocks, so a few threads take the servers from a common queue. `timeout_ms` is as in `ask_direct`.
+    """
     unasked = deque(enumerate(servers))
     replies: dict[int, ServerAnswer] = {}
     failures: list[BaseException] = []

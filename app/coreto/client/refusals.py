@@ -1,8 +1,10 @@
-"""Translates the servers' error messages into the user's language.
+"""Turns the servers' refusals into exceptions in the user's language, and parses the pages of a history.
 
 A refusal has a `code` (its kind), a `rule` (the key of its sentence in `SENTENCES`), and `fields` (the values for that
-sentence). For example, the rule "channel_unknown" has the field `name`. In a history, a *note* with a rule stands in
-place of a text that is hidden, erased or private.
+sentence). For example, the rule "channel_unknown" has the field `name`.
+
+A history needs translation too. If the text of a message is hidden, erased or private, the server sends a *note* in its
+place, such as that the teacher has hidden it. A note has a `rule`, like a refusal.
 """
 
 from __future__ import annotations
@@ -59,8 +61,15 @@ def read_page(address: str, fetch: Fetch, data: dict[str, Any]) -> HistoryPage:
 
 
 def read_other_pages(address: str, fetches: Sequence[Fetch], data: dict[str, Any]) -> list[HistoryPage | None] | None:
-    """Parse the `others` of a history, or return None if it has none. A channel without news has None as its page. One
-    that the server has refused has an empty page with `more`: a request of its own will bring the reason."""
+    """Parse the further pages of a history. A request can ask about further channels (`fetches`) in its field `others`.
+
+    Return None if the server has ignored that field. Otherwise return an item for each of those channels:
+
+    - None, if the channel has no news;
+    - its page;
+    - an empty page with `more`, if the server has refused it. The caller then asks about that channel again, and gets
+      the reason when it is the first of a request.
+    """
     rows = data.get("others")
     if not isinstance(rows, list) or len(rows) != len(fetches):
         return None
@@ -82,7 +91,8 @@ def invalid_history(address: str, error: Exception) -> ProtocolError:
 
 
 def conflict_of(status: Mapping[str, Any]) -> str:
-    """Return a warning if a server announced itself as coordinator without a majority, else an empty string."""
+    """Return a warning if a server's `status` says that somebody has announced another coordinator than the elected
+    one; else an empty string."""
     names = {key: str(status.get(key) or "") for key in ("announced", "coordinator")}
     return _(SENTENCES["announced_other"], **names) if status.get("conflict") else ""
 

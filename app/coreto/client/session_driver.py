@@ -19,11 +19,12 @@ from coreto.net.cancellation import CHECK_SECONDS
 from coreto.net.sockets import Context, Socket
 
 _TOKEN_DIGITS = 30
-"""A longer token is none of ours."""
+"""Each attempt is sent with a number, its *token*, which comes back with the reply. We send none with more digits."""
 
 
 class SessionDriver:
-    """Submit requests to the session. Then call `turn` and `wait` alternately."""
+    """The caller submits requests to the `Session`, and then calls `turn` and `wait` alternately until `turn` returns
+    their results."""
 
     def __init__(
         self, context: Context, config: ConnectionConfig, settings: Settings, lamport: Lamport, session: Session
@@ -51,7 +52,7 @@ class SessionDriver:
         """Send the attempts that are due."""
         has_new_endpoint = self.connections.update_endpoint(now, is_idle=self._session.is_idle)
         if has_new_endpoint:
-            self._session.on_disconnected(now)
+            self._session.on_disconnected(now)  # the open requests must be sent again, to the new endpoint
         self._session.tick(now)
         if not self.connections.can_send:
             return

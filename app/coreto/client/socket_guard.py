@@ -83,7 +83,8 @@ class SocketGuard(Generic[Sockets]):
     """Opens sockets at their first use, and closes them at the latest when their `owner` is collected."""
 
     def __init__(self, owner: object, context: Context | None, open_sockets: Callable[[Context], Sockets]) -> None:
-        """Without a `context`, the guard makes its own. Neither `open_sockets` nor its result may refer to `owner`."""
+        """Without a `context`, the guard makes its own. Neither `open_sockets` nor its result may refer to `owner`, or
+        that would never be collected."""
         self._given_context = context
         self._held_context: SharedContext | None = None
         """The shared or private context of the open sockets. None if they are closed, or use the given context."""
@@ -138,7 +139,8 @@ class SocketGuard(Generic[Sockets]):
             raise ClosedError(_("This client has been closed: make a new one."), "closed")
 
     def close(self) -> None:
-        """Close the sockets, once their current user has noticed. May be called from any thread, and again."""
+        """Close the sockets. If another thread is using them, wait until it has noticed that in `check_open`. May be
+        called from any thread, and more than once."""
         self._reset_after_fork()
         self.is_closed = True
         is_in_signal_handler = self._using_thread == threading.get_ident()

@@ -1,9 +1,10 @@
-"""What `Client.subscribe` returns: one queue of unread messages, with a blocking front and a front for asyncio.
+"""What `Client.subscribe` returns: a queue of unread messages, which can be read by blocking calls or with asyncio.
 
 A message leaves the queue only in the statement that returns it. So neither Ctrl-C nor a cancelled task can lose one.
 
-While the queue is empty, the reader itself runs a `SubscriptionDriver`, which fetches messages from the servers into
-the queue. A `SocketGuard` lets only one thread at a time use the driver, and replaces it after Ctrl-C or a fork.
+While the queue is empty, the reading thread or task itself runs a `SubscriptionDriver`, which fetches messages from the
+servers into the queue. A `SocketGuard` lets only one thread at a time use the driver, and replaces it after Ctrl-C or a
+fork.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ class Subscription:
         context: Context | None,
         open_reader: Callable[[Context], SubscriptionDriver],
     ) -> None:
+        """`cursor`: the unread messages, and the position in each topic. `open_reader` makes a new driver for them."""
         self._client = client
-        """Kept alive, so that its `LocalCluster` is too."""
+        """Only keeps the client from being garbage collected, and with it the `LocalCluster` that it may belong to."""
         self._state = cursor
         self._guard = SocketGuard(self, context, open_reader)
         self._waiting_tasks: set[AsyncWait] = set()
@@ -159,7 +161,8 @@ class Subscription:
 
         from coreto.client.async_wait import AsyncWait
 
-        # Do not yield in every call: under `asyncio.timeout(0)` the first yield is the last, and no turn would follow.
+        # Let other tasks run first, but not in every call. `asyncio.timeout(0)` cancels this task at its first `await`,
+        # so an `await` here in every call would keep such a reader from ever taking a turn.
         if self._must_yield:
             self._must_yield = False
             await asyncio.sleep(0)
@@ -180,7 +183,8 @@ class Subscription:
             self._wake_tasks()
 
     def _turn(self, driver: SubscriptionDriver, wait: AsyncWait) -> float | None:
-        """Take a turn. If it brings no message, prepare the wait, and return when that must end."""
+        """Take a turn of the driver. Return None if there is a message now. Otherwise prepare `wait`, and return the
+        time at which the next turn is due."""
         driver.turn(time.monotonic())
         if self._state.unread:
             return None

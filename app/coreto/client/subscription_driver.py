@@ -1,4 +1,4 @@
-"""Fetches the messages of one `Subscription`. It has no thread: it runs in whoever waits for a message.
+"""Fetches the messages of one `Subscription`. It has no thread: it runs in the thread or task that waits for a message.
 
 Messages come only from `history` requests (*fetches*), which a `FetchPlan` chooses. PUB/SUB may lose publications, and
 anybody can forge one. So a publication is only a *hint*: "fetch this topic now". Hints may be lost too, so all topics
@@ -46,13 +46,16 @@ from coreto.wire.publication import read_publication, topic_and_body
 HINTS_MAX = 256
 """Maximum publications that wait in this process while nobody reads."""
 TAIL_POLL = 1.0
-"""The history is requested at least once in this many seconds, even without a hint, because the proxy may hang."""
+"""Seconds between two tail polls, while this process has few subscriptions. They also find messages if the proxy
+hangs."""
 TAIL_POLL_PER_FETCH = 0.1
-"""A process whose tail poll takes many fetches waits this many seconds for each, but at most `Settings.tail_poll`."""
+"""With many subscriptions, the pause between tail polls is this many seconds for each fetch that one tail poll of the
+whole process needs, but at most `Settings.tail_poll`."""
 REPLY_GRACE = 0.4
 """Seconds for which a caller whose time is up still waits for a fetch, counted from when that was sent."""
 ABSENCE_SECONDS = 1.0
-"""After this many seconds without a turn, the cluster's silence is measured anew: no fetch was retried meanwhile."""
+"""After this many seconds without a turn, the program was *absent*: it was not reading, so nobody retried the fetches.
+That time does not count as silence of the cluster."""
 
 _open_plans: weakref.WeakSet[FetchPlan] = weakref.WeakSet()
 """The plans of all subscriptions in this process."""
@@ -98,10 +101,11 @@ class SubscriptionDriver:
         """By the session's number of the request."""
         self._results: deque[RequestResult] = deque()
         self._silent_since = math.inf
-        """Since when the cluster has owed us a page; infinity if it owes none."""
+        """Since when we have been waiting for a reply without getting one; infinity if the cluster owes us none."""
         self._last_turn_at = time.monotonic()
         self._lacks_hints_until = -math.inf
-        """Up to this time the proxy is not relied on. Infinity while it is down."""
+        """Hints may be missing up to this time, so tail polls come more often. It is infinity while the proxy is down.
+        When the proxy returns, it becomes a moment later, because the servers may reconnect to it later than we do."""
         for cursor in state.cursors:
             self._proxy.subscribe(cursor.topic)
         _open_plans.add(self._plan)
@@ -248,6 +252,8 @@ class SubscriptionDriver:
             log_warning(self._state.outage)
 
     def _check_cluster(self) -> None:
+        """Raise `RefusedError` if the directory has learnt that another cluster answers than the one we subscribed
+        to."""
         server_list = self._config.directory.latest
         if server_list is not None and self._state.cluster not in ("", server_list.cluster):
             error_text = _(
@@ -259,15 +265,19 @@ class SubscriptionDriver:
     # The proxy.
 
     def _read_hints(self, now: float) -> None:
+        """Keep the connection to the proxy, note whether hints may have been missed, and pass on those that have
+        come."""
         address = self._proxy_address()
         is_connection_kept = self._proxy.update(address)
         proxy_states = self._proxy.state_changes()
         hints = self._proxy.receive(HINTS_MAX)
         has_overflowed = len(hints) == HINTS_MAX
-        if has_overflowed:  # the proxy may hold many more old hints, and drops them with the connection
+        # If our queue was full, the proxy may hold many more old hints for us. Reconnect, so that it drops them.
+        if has_overflowed:
             self._proxy.close()
             self._proxy.update(address)
-        if has_overflowed or not is_connection_kept or False in proxy_states:  # a new connection begins as down
+        # A new connection counts as down until its monitor reports that it is open.
+        if has_overflowed or not is_connection_kept or False in proxy_states:
             self._lacks_hints_until = math.inf
         is_up = proxy_states[-1:] == [True] and not has_overflowed
         if is_up:

@@ -1,4 +1,16 @@
-"""What a subscription knows about one of its topics: a channel, or the direct messages to a user."""
+"""What a subscription knows about one of its topics: a channel, or the direct messages to a user.
+
+A subscription gets its messages by *fetches*: numbered `history` requests, which `fetch_plan` chooses. A topic is
+*complete* after a fetch that has brought all its messages so far. It has *news*, and should soon be fetched again, for
+one of two reasons:
+
+- A *hint* has come: a publication from the proxy that announces a new message, with its log index.
+- It is *behind*: a reply had no room for all its messages, or a fetch has failed.
+
+Replies may arrive out of order, and a reply to an early fetch must not clear news that came later. So each reason is
+stored with the number of the latest fetch at that time. For example, if a topic falls behind while fetch 8 is under
+way, only the reply to fetch 9 or later shows that it has caught up.
+"""
 
 from __future__ import annotations
 
@@ -39,19 +51,20 @@ class TopicReader:
     def __init__(self, cursor: Cursor) -> None:
         self.cursor = cursor
         self.complete_in = 0
-        """The number of the latest fetch that has left no message behind."""
+        """The number of the latest fetch after which the topic was complete."""
         self.complete_at = -math.inf
         """When that fetch was sent."""
         self.complete_index = 0
-        """The log index that its reply reflected."""
+        """The log index up to which the server had applied the log when it answered that fetch."""
         self.hint_index = 0
         """The greatest log index of an announced message that has not been fetched, or 0."""
         self.served_in = 0
-        """The number of the latest fetch in which this topic was the first, or got messages."""
+        """The number of the latest fetch in which this topic was the first, or got messages. Of the topics that a fetch
+        needs, the one with the lowest number comes first."""
         self._hinted_after = 0
-        """The number of fetches before the latest hint."""
+        """The number of the latest fetch that had been sent when the latest hint came."""
         self._behind_after: int | None = None
-        """The number of fetches before the latest `fall_behind`, until a later one is complete."""
+        """The same for the latest `fall_behind`; None if the topic is not behind."""
 
     @property
     def has_news(self) -> bool:
@@ -62,6 +75,8 @@ class TopicReader:
         return Fetch(cursor.topic, cursor.direct, cursor.last_seq, cursor.channel_id)
 
     def on_hint(self, index: int, fetch_count: int) -> None:
+        """Note a hint of a message at this log index. `fetch_count`: the number of the latest fetch that has been
+        sent."""
         if index > self.complete_index:
             self.hint_index = max(self.hint_index, index)
             self._hinted_after = fetch_count
@@ -71,13 +86,15 @@ class TopicReader:
         self._behind_after = fetch_count
 
     def on_complete(self, fetch_number: int, sent_at: float, index: int, *, is_linear: bool) -> None:
-        """Note that a fetch has left no message behind. Replies may arrive out of order."""
+        """Note that a fetch has brought all messages of the topic up to the log index `index`."""
         self.complete_in = max(self.complete_in, fetch_number)
         self.complete_at = max(self.complete_at, sent_at)
         self.complete_index = max(self.complete_index, index)
         if self._behind_after is not None and fetch_number > self._behind_after:
             self._behind_after = None
-        # A message is published after its commit, so a later linear read has it. If not, the hint was forged.
+        # The hint is done with if the server had reached its index. Anybody can publish, so it may also be forged, with
+        # an index that is never reached. A true message is committed before it is published, so a linear read that was
+        # sent after the hint has it. After such a read, drop the hint in any case.
         if index >= self.hint_index or (is_linear and fetch_number > self._hinted_after):
             self.hint_index = 0
 
