@@ -7,6 +7,9 @@ write have the same key, so the write takes effect once (see `session`). The cli
 refusal is final only when every copy has been refused: until then, another copy may still be committed. If the time
 limit passes after a copy of a write has been sent, the reply is `unknown`. With the default settings, a write that no
 server answers is sent at 0 s, 1.5 s and 3 s (`copy_after`), and gets `unknown` at 4.5 s (`broker_budget`).
+
+A server's connection is its *link*: the routing id that ZeroMQ gives it. A server's *incarnation* counts its starts.
+After a restart it does not answer the copies that were sent to it before.
 """
 
 from __future__ import annotations
@@ -52,15 +55,17 @@ from coreto.wire.services import MEMBERSHIP_CHANGES, READS, TEACHER, Incoming, R
 PENDING_WRITES_MAX = 4096
 """Maximum unanswered writes."""
 SEQ_WINDOW = 262_144
-"""Maximum difference between the `seq` of the newest and of the oldest unanswered write."""
+"""Maximum difference between the `seq` of the newest and of the oldest unanswered write. The servers must store the
+outcomes of all writes in between."""
 PENDING_READS_MAX = 16_384
 """Maximum unanswered reads."""
 BLOCKED_READS_MAX = 4096
 """Maximum reads that wait until a session is registered. Each loop iteration checks all of them."""
 ROUTES_MAX = 8
-"""Maximum attempts that wait for the same reply."""
+"""Maximum attempts of one write that wait for the same reply. Each has a route back to the client."""
 _NOT_RETRIED = ("overloaded", "bad_request")
-"""The refusals after which the broker does not try another server at once."""
+"""The refusals after which the broker does not try another server at once: that would not help, or would add to the
+load."""
 
 
 class Dispatch:
@@ -84,12 +89,15 @@ class Dispatch:
         self._has_rate_limit = settings.client_rate > 0
         self.started_at = 0.0
 
-        # The unanswered requests, by number.
+        # The unanswered requests, by number. A write's number is its `seq` in the session, and a read has a negative
+        # one.
         self._writes: dict[int, UnansweredRequest] = {}
         self._reads: dict[int, UnansweredRequest] = {}
         self._unsent: dict[int, UnansweredRequest] = {}
         """Those that must be sent, or sent again."""
         self._writes_by_id: dict[str, UnansweredRequest] = {}
+        """The writes by the `id` that their client chose, to recognise a retry while the first attempt is
+        unanswered."""
         self._last_read_number = 0
         self._timers: Deadlines[int] = Deadlines(lambda number: number in self._writes or number in self._reads)
         self._first_timeout = min(*settings.copy_after, settings.broker_budget)
@@ -129,7 +137,8 @@ class Dispatch:
     # Input from servers.
 
     def on_ready(self, link: bytes, message: Ready, now: float) -> None:
-        """Handle a server's heartbeat."""
+        """Handle a server's heartbeat. It may show a new server, a new connection of a known one, a restart, or a new
+        coordinator."""
         self._lamport.receive(message.clock)
         if not self._accept_or_refuse_cluster(link, message, now):
             return
@@ -175,7 +184,8 @@ class Dispatch:
         self.on_broken(link, now)
 
     def on_disconnected(self, now: float) -> None:
-        """Send probes to all servers, to find out which connection was lost."""
+        """Handle the loss of some server's connection. ZeroMQ does not say whose, so the next `tick` sends a probe to
+        each server that owes a reply."""
         self._next_probe_at = now
 
     # The end of a loop iteration.
@@ -316,7 +326,13 @@ class Dispatch:
         return len(request.copies) < self._settings.copies_max and seconds_left >= self._settings.copy_left_min
 
     def _choose_server(self, request: UnansweredRequest) -> ConnectedServer | None:
-        """Return the server for the next copy, or None if the request must wait."""
+        """Return the server for the next copy, or None if the request must wait.
+
+        - A write goes to the coordinator. If we know none, any server gets it, and holds it while an election runs.
+        - A change of the voters waits for a coordinator.
+        - The first copy of a `status` of the level `linear` goes to the coordinator, which alone can answer it.
+        - Any other read goes to any server, preferably one that has not had a copy.
+        """
         coordinator = self._servers.coordinator
         if request.is_write:
             if not (request.session_id or self._session.id):
@@ -335,13 +351,18 @@ class Dispatch:
     def _is_read_blocked(self, incoming: Incoming) -> bool:
         """Whether a read must wait because the broker does not know yet what clients may have seen.
 
-        A broker that has restarted has forgotten its earlier replies. The log index of its new session is above them.
+        A read must not show an older state than any earlier reply. A broker that has restarted has forgotten those
+        replies. But the entry that registers its new session comes after all that they showed, so reads wait for that
+        entry's index.
         """
-        if _is_linear_status(incoming):  # its answer is taken as proof that writes work, and those need the session
+        # The health check takes the answer to this request as proof that writes work, and writes need the session.
+        if _is_linear_status(incoming):
             return not self._session.id
         return not self._session.max_index_returned and _is_session_read(incoming)
 
     def _send_copy(self, request: UnansweredRequest, server: ConnectedServer, now: float) -> None:
+        """Queue a copy for a server. All copies of a write have the session of the first one, even if we have a newer
+        session by now: under a new key the write could take effect twice."""
         session = self._session
         number = request.number
         incarnation = server.ready.incarnation
@@ -394,7 +415,11 @@ class Dispatch:
         self._on_copy_failed(request, now, may_retry)
 
     def _on_copy_failed(self, request: UnansweredRequest, now: float, may_retry: bool = True) -> None:
-        """Send another copy, or end the request. A write that may be in the log stays until its deadline."""
+        """Once no copy is in flight any more, send another one, or end the request.
+
+        A write that may be in the log cannot be refused. If no further copy may be sent, it waits for a late reply, and
+        gets `unknown` at its deadline.
+        """
         if any(copy.is_in_flight for copy in request.copies):
             return
         if may_retry and self._may_send_another_copy(request, now):

@@ -1,4 +1,5 @@
-"""The broker for external servers: REP servers by other authors, each with its own state (replication.md §7).
+"""The part of the broker that serves external servers: students' own programs, which answer on a ZeroMQ REP socket, and
+share no log with Coreto's servers (replication.md §7).
 
 If the broker has both external servers and Coreto's own, every second client is served by the external ones. A client
 stays with one kind of server, because the other kind does not have its messages.
@@ -33,7 +34,8 @@ COMMON_SERVICES = frozenset({"login", "users", "channel", "channels", "publish",
 STATEFUL_SERVICES = READS | WRITES
 """The services whose answers depend on what was stored. Each kind of server has only its own messages."""
 REQ_FRAMES = 2
-"""Frames in the route to a REQ socket. Routes to Coreto's own clients are longer."""
+"""Frames in the route to a client with a REQ socket, as students write them: its routing id and an empty delimiter.
+Coreto's own client adds a frame, by which we recognise it."""
 
 
 class SendExternal(Effect, frozen=True):
@@ -78,7 +80,8 @@ class ExternalDispatch:
         whether an external server is connected. With both kinds of server, the first case that applies decides:
 
         1. The client belongs to Coreto's servers already: no.
-        2. No external server is connected, or the client needs Coreto's servers: no, from now on.
+        2. No external server is connected, or the client needs Coreto's servers, because it is Coreto's own client or
+           sends a name code: no, from now on.
         3. The request is invalid, or not one for external servers: no, this time.
         4. The client belongs to the external servers already: yes.
         5. The client is new: yes for every second one, from now on.
@@ -93,6 +96,8 @@ class ExternalDispatch:
             return False
         incoming = read(raw)
         is_coreto_client = len(route) > REQ_FRAMES
+        # A new client is assigned only by a request that every external server understands. Once it is assigned, all
+        # its reads and writes go there, because Coreto's servers do not have its data.
         external_services = COMMON_SERVICES if goes_external is None else STATEFUL_SERVICES
         if not is_reachable or is_coreto_client or incoming.code_hash:
             goes_external = False
@@ -122,7 +127,7 @@ class ExternalDispatch:
         self._unanswered[number].is_sent = True
 
     def on_answer(self, number: int, *frames: bytes) -> None:
-        """Pass an external server's reply on to the client."""
+        """Pass an external server's reply on to the client, unchanged. The last frame is its body."""
         request = self._unanswered.pop(number, None)
         if request is not None:
             *leading_frames, body = frames
@@ -147,7 +152,8 @@ class ExternalDispatch:
         return effects
 
     def _reply_with_error(self, route: Route, incoming: Incoming, code: str, now: float) -> None:
-        # These servers do not recognise a retry, so the error message must not advise one.
+        # These servers would execute a retry again. So `unknown_once` is a sentence that does not advise one, and
+        # `final` tells a client not to retry by itself.
         rule = "unknown_once" if code == "unknown" else code
         self._reply(route, incoming, {**error_data(code, rule, self._catalogue), "final": True}, now)
 

@@ -2,11 +2,13 @@
 
 Each client has a token bucket: a request takes one token, and is refused as `overloaded` if there is none.
 
-Refusals are delayed, because many clients retry as soon as they are refused.
+Refusals are delayed, because many clients retry as soon as they are refused. A client that waits for each reply is
+slowed down by that delay.
 
-Writes stay in the log for ever, so each write also takes a token from the bucket of its computer. Connections that were
-refused recently may use only half of that bucket. So a program that floods the broker does not block the others on its
-computer.
+Writes stay in the log for ever, and a program could avoid its limit by opening many connections. So each write also
+takes a token from a second bucket, which belongs to its computer. A connection that was refused recently gets a token
+from that bucket only while it is at least half full. So a program that floods the broker leaves the other half to the
+other programs on its computer.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ REFUSAL_DELAY_MIN = 0.5
 REFUSAL_DELAY_MAX = 4.0
 """Longest delay of a refusal, in seconds. Clients wait 5 s for a reply."""
 REFUSAL_BATCH_INTERVAL = 0.05
-"""Refusals are sent in groups, this many seconds apart."""
+"""Refusals are sent in groups, this many seconds apart, so that the broker need not wake up for each."""
 CLIENTS_MAX = 16_384
 """Maximum clients that are remembered."""
 REFUSALS_MAX = 16_384
@@ -41,6 +43,7 @@ FLOOD_SECONDS = 2.0
 """For this many seconds after a refusal, a connection counts as flooding the broker."""
 
 Refusal = TypeVar("Refusal")
+"""Whatever the caller needs to send a refusal later. This module only stores it."""
 Key = TypeVar("Key", bytes, str)
 
 
@@ -84,7 +87,8 @@ class RateLimit(Generic[Refusal]):
         return True
 
     def delay_refusal(self, client: bytes, refusal: Refusal, now: float) -> None:
-        """Queue a refusal. `pop_due_refusals` returns it when its delay is over."""
+        """Queue a refusal; `pop_due_refusals` returns it when its delay is over. One client's refusals are spaced at
+        its rate limit, but none waits longer than `REFUSAL_DELAY_MAX`."""
         bucket = _refill(self._client_buckets, client, BURST, self._rate, now)
         earliest = max(now + REFUSAL_DELAY_MIN, bucket.last_refusal_at + 1 / self._rate)
         bucket.last_refusal_at = min(earliest, now + REFUSAL_DELAY_MAX)

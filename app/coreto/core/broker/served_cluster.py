@@ -10,8 +10,9 @@ from the servers' heartbeats, by three rules.
         3 s  The first heartbeat of B. It waits.
        10 s  B is served.
 
-2. A broker that has restarted prefers the cluster that it served before. So each heartbeat says whether its sender has
-   been served since it started (`was_served`). If not, its cluster must wait for `heartbeat_timeout` seconds.
+2. A broker that has restarted should return to the cluster that it served before, but has not stored which that was. So
+   each heartbeat says whether its sender has been served since it started (`was_served`). If not, its cluster must wait
+   for `heartbeat_timeout` seconds, in which the former cluster can claim the broker.
 
 3. The servers of a waiting cluster must stop, and tell their user why, once both clusters have been alive for
    `heartbeat_timeout` seconds.
@@ -89,6 +90,8 @@ class ServedCluster:
         """Return whether the servers of `cluster`, which is waiting, must stop (rule 3)."""
         if self._is_fixed:
             return True
+        # The served cluster has still sent a heartbeat this long after the other began to wait. So the other is no
+        # replacement for a cluster that has gone.
         seconds_both_were_alive = self._last_heartbeat_at - self._waiting[cluster].since
         return seconds_both_were_alive >= self._heartbeat_timeout
 

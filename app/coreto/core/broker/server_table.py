@@ -11,7 +11,7 @@ from coreto.wire.broker_messages import Ready
 
 
 class ConnectedServer(msgspec.Struct):
-    """A server and its last heartbeat."""
+    """A server and its last heartbeat (`ready`). `link` is ZeroMQ's routing id of its connection."""
 
     link: bytes
     ready: Ready
@@ -19,8 +19,9 @@ class ConnectedServer(msgspec.Struct):
     max_index_returned: int
     """The highest log index that any client had seen when this heartbeat arrived."""
     is_up_to_date: bool
-    """Whether the server has applied everything that clients had seen at the time of its previous heartbeat. If they
-    had seen index 90 then, and have seen 100 by now, 90 is enough: under load every follower is a little behind."""
+    """Whether the server can probably answer a read without waiting: it has applied everything that clients had seen at
+    its *previous* heartbeat. If they had seen index 90 then, and have seen 100 by now, 90 is enough. Under load every
+    follower is a little behind, so none would pass a stricter test."""
 
 
 class ServerTable:
@@ -83,7 +84,8 @@ class ServerTable:
             return None
         servers = list(self.by_link.values())
         if needs_coordinator:
-            # A stranded server is a non-voter that hears no coordinator.
+            # Avoid a learner that hears no coordinator (`is_stranded`). It takes no part in elections, so it cannot
+            # tell whether a majority is left, and would keep a write until its time limit.
             servers = [server for server in servers if not server.ready.is_stranded] or servers
         self._round_robin += 1
         first = self._round_robin % len(servers)
@@ -91,7 +93,7 @@ class ServerTable:
         newest_epoch = max(server.ready.epoch for server in servers)
 
         def drawbacks(server: ConnectedServer) -> tuple[bool, bool, bool]:
-            """The worst drawback comes first."""
+            """Tuples compare from the left, so having had a copy weighs most, and lagging least."""
             return server.link in tried_links, server.ready.epoch < newest_epoch, not server.is_up_to_date
 
         return min(servers, key=drawbacks)

@@ -2,14 +2,15 @@
 
 After each start, the broker registers a session. Its id is the log index of the command that registers it.
 
-Each write gets the key (session_id, seq, first_unanswered). The cluster executes each (session_id, seq) at most once,
-no matter how many copies arrive. It ignores a `seq` below `first_unanswered`, so a late copy has no effect. The
-servers' half of this is `core.chat.deduplication`.
+The broker may send several copies of a write. They all get the key (session_id, seq, first_unanswered): `seq` numbers
+the writes, and `first_unanswered` is the lowest `seq` without a reply. The cluster executes each (session_id, seq) at
+most once, no matter how many copies arrive. It ignores a `seq` below `first_unanswered`, so a late copy has no effect.
+The servers' half of this is `core.chat.deduplication`.
 
 A client must never see a state older than one it has already seen. So the broker remembers the highest log index that
 any reply has reflected, and sends it with each read as `min_index`. Before its last restart, the broker may have
 returned newer data than it knows of now. All of that data has lower log indexes than the id of the new session. So a
-read of the level `session` waits until the broker has this id.
+read waits until the broker has this id, if it has the usual level `session` ("not older than was seen").
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Estimates when a request arrived, if the broker's process was suspended.
 
-While the broker is suspended, requests wait in its socket, and their clients are already counting. If the broker gave
-them the whole limit, it would reply after the clients have given up.
+The broker answers each request within a time limit, which ends shortly before the client gives up. While the broker is
+suspended (by `/pause`, for example), requests wait in its socket, and the clients' timers are already running. If the
+limit began only when the broker reads such a request, the reply would come too late.
 
 A request that is read right after a suspension may have waited since its beginning. But it keeps enough of its limit
 (`broker_budget`, 4.5 s) to be sent to a server once (`copy_left_min`, 1 s). So it counts as at most 3.5 s old:
@@ -20,7 +21,7 @@ from coreto.core.settings import Settings
 SUSPENDED_HEARTBEATS = 5
 """After a gap of this many heartbeat intervals, the broker assumes that it was suspended."""
 BACKLOG_SECONDS = 0.2
-"""Seconds for which delayed requests may arrive after a suspension."""
+"""Seconds that the broker allows for reading the requests that have piled up during a suspension."""
 
 
 class SuspensionDetector:

@@ -1,6 +1,8 @@
 """What the broker remembers about a request until it is answered.
 
-A write that was not refused may be in the log, and so may still take effect.
+`dispatch` may send several *copies* of a request, to the same server or to others. Each copy is in flight, refused or
+lost. Only a refused copy is certainly not in the log: a lost one may have been stored before its server failed. So the
+client is told that a write failed only if all its copies were refused.
 """
 
 from __future__ import annotations
@@ -43,7 +45,8 @@ class UnansweredRequest(msgspec.Struct):
     copies: list[RequestCopy] = []
     last_copy_number: int = 0
     session_id: int = 0
-    """The session in which the first copy was sent. Every later copy must have the same key."""
+    """The broker's session when the first copy was sent. Later copies use the same one, or the servers would take them
+    for another write."""
     refusal_code: str = ""
     """The code of the latest definite refusal."""
     refusal_body: bytes = b""
@@ -61,7 +64,8 @@ class UnansweredRequest(msgspec.Struct):
         return None
 
     def is_repeated_by(self, incoming: Incoming) -> bool:
-        """Whether `incoming`, which has the same `id`, is another attempt at this request."""
+        """Whether `incoming`, which has the same `id`, is another attempt at this request, and may get the same reply.
+        Besides the content, it must have the same format (`shape`) and the same name code."""
         return (
             incoming.request == self.incoming.request
             and incoming.shape == self.incoming.shape

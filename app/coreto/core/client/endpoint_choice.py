@@ -19,6 +19,10 @@ For example, the cable of a remote broker is pulled, on a fast network:
     1.1 s  No reply to that (`_probe_deadline`): the broker is SUSPECTED, and the coordinator gets a probe.
            It answers, and requests go to it. If it did not, the next server would be tried at 1.35 s (`_search_at`).
            From now on the broker gets a probe every second (`_probe_broker_at`), until it answers one.
+
+Clients learn the servers' addresses beforehand: now and then a request asks for the list of servers, which comes with
+its reply. If the client knows the reference, each round of a search ends there, because it may list servers that are
+new.
 """
 
 from __future__ import annotations
@@ -59,7 +63,7 @@ _NO_SERVICE = frozenset({"no_coordinator", "unknown"})
 _CUT_OFF = _NO_SERVICE | {"no_quorum"}
 """Codes of a server that may be cut off from the others."""
 _PREFERS_EVERY_ADDRESS: Callable[[str], bool] = bool
-"""True for every address, so that none comes before the coordinator's."""
+"""The default for `is_preferred`. `bool` is true for every address, so none is tried before the coordinator's."""
 
 
 class Probe(NamedTuple):
@@ -82,8 +86,11 @@ class _ServerState(Enum):
 
 
 class EndpointChoice:
-    """The driver holds a connection to the broker, and one to `address` unless that is empty. It opens the second one
-    anew whenever `generation` changes. It sends requests to `current`."""
+    """Decides where the client's requests go, and which probes to send.
+
+    The driver holds a connection to the broker, and a second one to `address` unless that is empty. It opens the second
+    one anew whenever `generation` changes. It sends requests to `current`.
+    """
 
     def __init__(
         self,
@@ -119,7 +126,8 @@ class EndpointChoice:
         self._search_at = inf
         """When to try the next address."""
         self._awaits_candidate = False
-        """Whether `_search_at` is the end of a wait for a server, which a slow network prolongs."""
+        """Whether we wait for the reply of a *candidate*: the server that the search has just probed. `_next_search_at`
+        then adds some round trips to `_search_at`, for a slow network."""
         self._untried_addresses: list[str] = []
         """The rest of the current round of the search."""
         self._search_rounds = 0
@@ -170,13 +178,16 @@ class EndpointChoice:
         self._begin_search(now + CONNECT_GRACE)
 
     def on_connected(self) -> None:
-        """The broker's port has accepted our connection. A suspended process does that too."""
+        """The broker's port has accepted our TCP connection. That does not show that the broker works, because the
+        system accepts connections for a suspended process too."""
         self._broker_state = _BrokerState.SUSPECTED
 
     def on_handshake(self) -> None:
+        """ZeroMQ's handshake with the broker has succeeded, so its process is running."""
         self._broker_state = _BrokerState.WORKING
         if not self.address:
-            self._search_at = -inf  # the grace is over
+            # `CONNECT_GRACE` has served its purpose. If a server is wanted (`through="server"`), search at once.
+            self._search_at = -inf
 
     def on_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool = False) -> None:
         """Handle a broken connection. `has_reconnected`: whether the broker has been reached since."""
@@ -228,7 +239,9 @@ class EndpointChoice:
 
     def _on_server_list(self, endpoint: Endpoint, server_list: ServerList, now: float) -> None:
         if endpoint == "server" and not self._is_our_cluster(server_list):
-            self._should_leave_server = True  # only the address that the user gave may lead to another cluster
+            # This address now belongs to a server of another cluster. We change clusters only if the broker, whose
+            # address the user gave, has done so.
+            self._should_leave_server = True
             return
         self.server_list = server_list
         self._refresh_list_at = now + LIST_REFRESH_INTERVAL
@@ -256,6 +269,8 @@ class EndpointChoice:
         server_list = take_server_list(data)
         if server_list is not None and self._is_our_cluster(server_list):
             self._on_candidate_reply(server_list, has_coordinator=data.get("quorum") is True)
+        # Move on without waiting for the timeout if the round has more addresses. At the end of the first round, do so
+        # too if a server without a coordinator has answered: the second round begins with it, and accepts it.
         has_fallback_after_first_round = self._fallback_address and self._search_rounds == 1
         if self._server_state is _ServerState.CHOSEN:
             self._search_at = inf

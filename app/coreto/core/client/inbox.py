@@ -1,6 +1,6 @@
 """Delivers every message of a topic once and in order.
 
-Theory of operation (replication.md §8). PUB/SUB may lose messages, and anybody can publish. So a publication only
+The proxy may lose publications, and anybody can publish through it (replication.md §8). So a publication only
 *announces* that the topic has a new message. The inbox then requests the `history` (a *fetch*) and delivers what it
 returns. The next fetch of a topic is due:
 
@@ -10,6 +10,10 @@ returns. The next fetch of a topic is due:
 
 The messages of a channel have the numbers 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again.
 But log indexes always increase. So they show whether a message is new.
+
+A channel's *id* (`created`) is the log index of its creation. Each fetch carries it, so the reply says if the channel
+was renamed or removed. The subscription then moves to the new name, or waits for a *successor*: the next channel with
+the old name.
 """
 
 from __future__ import annotations
@@ -23,7 +27,8 @@ from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
 
 FETCH_PACE = 0.05
-"""Average seconds between two fetches if every topic has new messages. This keeps a client below its rate limit."""
+"""Seconds between two fetches of a topic, multiplied by the number of topics. So under steady traffic a client sends
+about 20 fetches a second, and stays below its rate limit."""
 FETCH_TIMEOUT = 2.0
 """Seconds until an unanswered fetch is retried."""
 CONFIRM_TRIES = 5
@@ -33,13 +38,15 @@ CONFIRM_PAUSE = 0.1
 POLL_INTERVAL = 0.5
 """Seconds between two fetches of a topic while the proxy is down."""
 PROXY_RECONNECT_SECONDS = 2.0
-"""The servers may connect to a new proxy this many seconds later than we do."""
+"""After the proxy is back, the inbox goes on polling for this long, because the servers may reconnect to it later than
+we do."""
 LATEST = -1
 """Value of `Fetch.after` that requests the latest message."""
 
 
 class Fetch(msgspec.Struct, frozen=True):
-    """A request for the messages of a topic after message `after`."""
+    """A request for the messages of a topic whose `seq` is above `after`. `direct`: whether the topic is a user, and
+    not a channel."""
 
     topic: str
     direct: bool
@@ -85,7 +92,7 @@ class Topic(msgspec.Struct, eq=False):
     pending_name: str = ""
     """The new name of the channel, while another subscription still has that name."""
     is_successor: bool = False
-    """Whether the subscription was made for a channel that has been removed since."""
+    """Whether the subscribed channel was removed, and this subscription waits for the next channel with its name."""
     complete_index: int = 0
     """All messages up to this log index have been delivered."""
     announced_index: int = 0
@@ -108,8 +115,9 @@ class Inbox:
     """Puts messages in order. `take` returns what to show, and `fetches` returns the requests to send."""
 
     def __init__(self, settings: Settings, pace: float = FETCH_PACE) -> None:
-        """`pace`: seconds between two fetches, for each topic and for each message in the latest reply, but at most
-        `FETCH_PACE` for each topic. So a single message comes quickly, and a busy topic is read in batches."""
+        """`pace` sets the pause between two fetches of a topic. The pause is `pace` for each message in the latest
+        reply, but at most `FETCH_PACE`, and then multiplied by the number of topics. With a small `pace`, a single
+        message comes quickly, and a busy topic is still read in batches."""
         self._pace = pace
         self._settings = settings
         self._topics: dict[str, Topic] = {}
@@ -129,8 +137,8 @@ class Inbox:
         self._topics.pop(name, None)
 
     def leave_removed(self, name: str) -> None:
-        """Do not wait for the next channel with the name of a removed one. A subscription that has got the name since
-        is kept."""
+        """End the subscription to a removed channel, so that it does not wait for a successor. If another subscribed
+        channel has been renamed to this name meanwhile, keep that one."""
         if name in self._topics and self._topics[name].is_successor:
             del self._topics[name]
 
@@ -248,8 +256,14 @@ class Inbox:
         self._fetch(successor, now)
 
     def _follow_rename(self, topic: Topic, new_name: str, now: float) -> None:
-        """Follow a channel to its new name. If we still know another channel by that name, first find out what became
-        of that one."""
+        """Move a subscription to the new name of its channel. Subscriptions are stored by name, so there are three
+        cases:
+
+        - No other channel of ours has that name: move at once.
+        - Our channels have exchanged their names, such as `a` and `b`: move them all together.
+        - Another subscription still has the name. Its channel must have been renamed or removed too, so fetch it to
+          find out, and try again soon.
+        """
         topic.pending_name = new_name
         name_holder = self._topics.get(new_name)
         if name_holder is None or not name_holder.created:
@@ -282,6 +296,8 @@ class Inbox:
             self._fetch(topic, now)
 
     def _deliver(self, topic: Topic, messages: tuple[Publication, ...]) -> None:
+        """Deliver the messages that continue the topic without a gap. The first reply to a subscription from `LATEST`
+        only tells where to begin."""
         if topic.last_seq == LATEST:
             topic.last_seq = messages[-1].seq if messages else 0
         for message in messages:

@@ -1,9 +1,10 @@
 """Measures the network between a client and its cluster, so that waits can follow it (replication.md §7).
 
 Every fixed wait of a client is chosen for a fast network. On a slow one, the client adds some round trips to it. There
-are two estimates, because the two possible mistakes differ in cost. Looking for another endpoint too early costs
-nothing, so that uses the `median` round trip. Giving up too early loses a message or reports a live role as down, so
-that uses the `worst` recent one, which includes the packets that TCP had to send again.
+are two estimates, for two kinds of wait. One kind ends with a search for another server. Ending it too early does no
+harm, so it uses the `median` round trip. The other kind ends with giving up, and too early that loses a message or
+reports a live role as down. So it uses the `worst` recent round trip, which includes the packets that TCP had to send
+again.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ from __future__ import annotations
 SAMPLES = 16
 """Number of recent round trips that are kept."""
 MEDIAN_SAMPLES = 3
-"""The median is that of this many latest round trips, so one held reply does not change it."""
+"""The median is that of this many latest round trips. It follows a change quickly, but one slow reply does not move
+it."""
 ROUND_TRIP_MAX = 5.0
 """Longer round trips count as this many seconds, so that every wait has a limit."""
 TRIPS_TO_CONNECT = 5
@@ -29,12 +31,13 @@ class RoundTrips:
         self._samples = (*self._samples, sample)[-SAMPLES:]  # a new tuple, because other threads read the old one
 
     def add_upper_bound(self, seconds: float) -> None:
-        """Add the time of a reply that a server may have held, such as a write during an election."""
+        """Add the time of a reply that may include a wait at the server, such as that of a write during an election.
+        The true round trip is at most that long, so this sample never raises `worst`."""
         self.add(min(seconds, self.worst))
 
     @property
     def is_measured(self) -> bool:
-        """Whether there is a sample. On a coarse clock, all of them may be 0."""
+        """Whether there is a sample. `worst` cannot tell that, because with a coarse clock all samples may be 0."""
         return bool(self._samples)
 
     @property

@@ -1,19 +1,20 @@
 """Retries the requests of Coreto's client until they are answered.
 
-Theory of operation (replication.md §7, "The client key"). All attempts of a write use the same random id, so the
-cluster executes the write at most once. The result is an error only if every attempt failed. If no attempt succeeded
-and the outcome of one is unknown, the result is `unknown`.
+Each sending of a request is an *attempt*. All attempts of a write use the same random id, so the cluster executes the
+write at most once (replication.md §7, "The client key"). The result is an error only if every attempt failed. If no
+attempt succeeded and the outcome of one is unknown, the result is `unknown`.
 
 An error counts only if it is the reply to the latest attempt. An earlier attempt may fail although a later one
 succeeds, for example because the user has logged in since.
 
-While the broker is down, a request goes directly to a server. But only one broker can order the attempts of a write. So
-if an attempt is in doubt and any went directly to a server, a refusal is `unknown`: the other attempt may still arrive
-and succeed.
+While the broker is down, a request goes directly to a server. That weakens a refusal. A broker numbers the attempts
+that pass through it, so the servers never execute an earlier one after they have refused a later one. Direct attempts
+have no such order. So if any attempt was direct, and one has no known outcome, we report a refusal as `unknown`: that
+attempt may still arrive and succeed.
 
 A client must never read an older state than it has seen (§8). For a read of the usual level, `session`, the broker
 ensures that, but it knows only the replies that it has passed on. So a read gets the level `linear` if it goes directly
-to a server, or if this client has seen more there than through the broker.
+to a server, or if this client has seen a higher log index in a server's reply than in any of the broker's.
 """
 
 from __future__ import annotations
@@ -33,7 +34,8 @@ from coreto.wire.services import READS, WRITES
 RETRY_PAUSE = 0.2
 """Seconds before a refused request is retried."""
 ATTEMPTS_MAX = 1_000_000
-"""Maximum attempts of one request. A token holds both numbers: 7,000,002 is attempt 2 of request 7."""
+"""Maximum attempts of one request. The *token* that matches a reply with its attempt holds both numbers: 7,000,002 is
+attempt 2 of request 7."""
 
 _RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
 
@@ -125,6 +127,8 @@ class Session:
             return  # the latest attempt may still succeed
         request.awaits_reply = False
         is_retryable = code in _RETRYABLE_CODES and not data.get("final")
+        # `no_quorum` usually ends a request. But if an earlier attempt may be in the log, "not stored" could be false,
+        # so we keep trying until we learn the outcome or time out.
         if is_retryable or (code == "no_quorum" and request.may_be_in_log):
             request.retry_at = now + RETRY_PAUSE
         elif code == "refused" and _earlier_attempt_may_succeed(request, data):

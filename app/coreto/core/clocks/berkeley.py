@@ -8,7 +8,8 @@ regular intervals:
 2. It computes the fault-tolerant average: the average of the clocks that agree, its own included (`average`). If no
    majority agrees, no clock is adjusted.
 3. It sends each server its adjustment: the average minus the server's clock. A difference stays correct while the
-   message is on its way, unlike an absolute time. The server steps or slews its clock (`clock_follower`).
+   message is on its way, unlike an absolute time. The server lets its clock jump by a large adjustment, and spreads a
+   small one over a few seconds (`clock_follower`).
 
 For example, two clocks are 0.03 s and 0.06 s ahead of the coordinator's, and a third is 90 s ahead. The average of 0,
 0.03 and 0.06 is 0.03. So the adjustments are +0.03 s for the coordinator, and 0, -0.03 s and -89.97 s for the others.
@@ -63,6 +64,7 @@ class Round(msgspec.Struct, eq=False):
         for poll in self.polls:
             poll.offset = poll.monotonic_offset - own_monotonic_offset
             if poll.is_usable and poll.is_external:
+                # An external server's clock is corrected, but does not count (see `external_clocks`).
                 poll.excluded_reason = "foreign"
             elif poll.is_usable:
                 counted_polls.append(poll)
@@ -134,8 +136,11 @@ class Berkeley:
         self._requests_since_round += 1
 
     def pause_until(self, until: float) -> None:
-        """Give up the current round, and begin none before `until`. While several clocks are being turned, a round
-        would read some before and some after their jump."""
+        """Give up the current round, and begin none before `until`.
+
+        This is for a fault that shifts the clocks of several servers, one after the other. A round in between would
+        read some clocks before and some after their jump.
+        """
         self._round = None
         self._paused_until = until
 
@@ -168,7 +173,8 @@ class Berkeley:
     def _begin_round(self, epoch: Epoch, now: float) -> None:
         self._last_round_at = now
         self._requests_since_round = 0
-        self._outbox.ask_reference(ListServers())  # for the next round
+        # The list names the external servers. It arrives too late for this round, and serves the next one.
+        self._outbox.ask_reference(ListServers())
         peer_names = self._member_names()
         peer_names.pop(self._identity.replica, None)
         polls = [ClockPoll(name, replica) for replica, name in peer_names.items()]

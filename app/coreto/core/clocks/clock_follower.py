@@ -1,4 +1,5 @@
-"""Sends our time to the coordinator in each clock round, and applies the correction.
+"""A server's part in the Berkeley algorithm (see `berkeley`): in each round it sends its time to the coordinator, and
+applies the correction that comes back. The coordinator corrects its own clock here too.
 
 Repeated, delayed or reordered messages must not correct the same error twice. So rounds are ordered by (epoch, number).
 """
@@ -124,13 +125,20 @@ class ClockFollower:
         return data
 
     def _drift_ppm(self) -> float | None:
-        """Return our drift relative to the agreed time, or None if it cannot be computed yet."""
+        """Return how many microseconds per second our clock gains on the agreed time, or None if that cannot be told
+        yet.
+
+        The corrections undo the drift: a clock that was set back by 1 ms in 10 s gains 100 ppm. The first correction
+        only marks the start, because it undoes an error from before.
+        """
         first, *later = self._corrections
         duration = self._corrections[-1].applied_at - first.applied_at
         if duration < DRIFT_SECONDS_MIN:
             return None
         seconds_gained = -sum(correction.seconds for correction in later)
-        # Steps of 15.6 ms would read as a drift of hundreds of ppm, in a clock that has none.
+        # A coarse clock moves in steps, such as 15.6 ms on Windows. One step would look like a drift of hundreds of
+        # ppm, so less than two steps count as unknown. The coordinator's step is not sent to us, but it is the part of
+        # `_error` that remains without the other two (see `ClockPoll.error`).
         step = max(self._clock.resolution, self._error - self._round_trip / 2 - ERROR_MARGIN)
         if step > ERROR_MARGIN and abs(seconds_gained) < 2 * step:
             return None

@@ -3,9 +3,10 @@
 The other server reads its clock at some moment between our request and its reply. If we assume that this was halfway
 between them, the error is at most half the round trip. So we ask a few times, and keep the fastest reply.
 
-A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of
-15.6 ms, a round trip of 1 ms mostly reads as zero. An early reading of the other clock makes the offset too small, and
-early readings of ours make it too large. They never add up, so the error grows by the larger of the two steps.
+A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of 15.6
+ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
+reading of the other clock makes it too small, and early readings of ours make it too large. They never add up, so the
+error grows by the larger of the two steps.
 """
 
 from __future__ import annotations
@@ -39,7 +40,8 @@ class ClockPoll(msgspec.Struct, eq=False):
     sent_at: float = 0.0
     """When the latest request was sent."""
     monotonic_offset: float = 0.0
-    """How far this clock is ahead of the coordinator's *monotonic* clock, according to the fastest reply."""
+    """How far this clock is ahead of the coordinator's *monotonic* clock, according to the fastest reply. It stays
+    valid if the coordinator's application clock is changed during the round."""
     offset: float = 0.0
     """How far this clock is ahead of the coordinator's application clock at the end of the round."""
     round_trip: float = math.inf

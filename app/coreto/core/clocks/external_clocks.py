@@ -1,4 +1,5 @@
-"""Reads and sets the clocks of the external servers that the reference lists.
+"""Lets the Berkeley algorithm (see `berkeley`) also read and set the clocks of external servers, such as a student's
+own, if the reference lists them.
 
 They understand the `clock` request of the course protocol, which returns the time or sets it. They do not count towards
 the average, because anybody can add a name to the reference's list. They are set only if the difference is larger than
@@ -35,7 +36,9 @@ class ExternalClocks:
         """Store the servers on the reference's list that are not Coreto's."""
         addresses: dict[str, str] = {}
         for row in rows:
-            if not isinstance(row, dict) or row.get("replica"):  # such as a learner that is cut off
+            # Only Coreto's servers have a replica id. One that is not among `member_names`, such as a learner that is
+            # cut off, is still not external.
+            if not isinstance(row, dict) or row.get("replica"):
                 continue
             name = row.get("name")
             address = read_address(row)
@@ -62,8 +65,8 @@ class ExternalClocks:
         return self._unanswered.pop(request_number, None)
 
     def set_time(self, poll: ClockPoll, adjustment: float, agreed_time: float) -> bool:
-        """Set a clock that is off by `adjustment` seconds, unless that may be an error of measurement. Return whether
-        it was set."""
+        """Send a clock the agreed time, unless the `adjustment` that it needs is within the error of the measurement.
+        Return whether it was sent. The time is advanced by half a round trip, which the request needs to arrive."""
         if abs(adjustment) <= poll.error:
             return False
         self._last_request_number += 1

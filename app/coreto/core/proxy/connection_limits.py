@@ -1,7 +1,8 @@
 """Limits the connections and subscriptions on a port that is open to other hosts.
 
 A new connection is closed if there are already too many. An open one is closed if it adds too many subscriptions, or if
-its unfinished message is too long. It would not help to ignore a subscription, because ZeroMQ stores it anyway.
+its unfinished message is too long. Ignoring a subscription would not save its memory, because ZeroMQ has stored it
+before we see it.
 
 A client may send a message with an endless number of parts. ZeroMQ stores them all, and delivers none before the last
 part. So a connection that has sent more than `SUSPICIOUS_BYTES` since the last check is a suspect until a message from
@@ -9,6 +10,9 @@ it arrives. Until then, everything that it sends counts as part of an unfinished
 
     check 1   the connection has sent 100 KiB in all: it becomes a suspect
     check 2   it has sent 2 MiB more, and no message has arrived: it is closed
+
+The driver is `net.connection_limiter`. It identifies a connection by its file `descriptor`, gets the byte counts from
+the operating system, and closes the connections. A message from a suspect removes it from `suspects`.
 """
 
 from __future__ import annotations
@@ -60,7 +64,8 @@ class ConnectionLimits:
         self.suspects: set[int] = set()
         """Connections that have sent many bytes without completing a message."""
         self.is_flooded = False
-        """Whether the latest `measure` found a new suspect that has sent more than any message may hold."""
+        """Whether the latest `measure` found a new suspect that has sent more than any message may hold. The driver
+        then measures again sooner."""
         self._connections: dict[int, Connection] = {}
         self._hosts: Counter[str] = Counter()
 
@@ -91,8 +96,8 @@ class ConnectionLimits:
     def measure(self, sent: Mapping[int, int], *, all_read: bool) -> list[int]:
         """Return the connections whose unfinished messages are too large.
 
-        `sent`: the total bytes that each connection has sent. `all_read`: whether our counts are complete, because no
-        message from before the previous call is still unread.
+        `sent`: the total bytes that each connection has sent. `all_read`: whether the driver has read the messages that
+        have arrived, so that no remaining suspect has delivered one.
         """
         unfinished = {}
         self.is_flooded = False
@@ -105,7 +110,7 @@ class ConnectionLimits:
                 self.suspects.add(descriptor)
                 connection.bytes_at_suspicion = total_bytes
                 self.is_flooded |= new_bytes > self._unfinished_max
-        # Unless all messages have been read, one of them may be from a suspect.
+        # An unread message may be from a suspect, and would clear it. So close nothing until all are read.
         return self._too_large(unfinished) if all_read else []
 
     def _too_large(self, unfinished: dict[int, int]) -> list[int]:

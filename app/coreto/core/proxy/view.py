@@ -1,6 +1,7 @@
 """A view: publishes the messages of the proxy in another dialect of the protocol.
 
-The view stands between the proxy and the clients of that dialect (protocol.md §3):
+A *dialect* is the format that another group's clients expect: other field names, another encoding, or lines of plain
+text. The view stands between the proxy and the clients of that dialect (protocol.md §3):
 
     server -> proxy -> view -> subscriber
 
@@ -29,7 +30,8 @@ RECENT_PUBLICATIONS_MAX = 2 * REPUBLISH_MAX
 TOPIC_BYTES_MAX = 256
 """Maximum bytes of a topic: twice the longest name."""
 DUPLICATE_TOLERANCE = 1.0
-"""The times of two publications of one message differ by at most this many seconds."""
+"""Two publications with the same topic, `seq` and content are one message only if their times differ by at most this
+many seconds. A channel that is created again counts its messages from 1 again."""
 
 
 class ForwardSubscription(Effect, frozen=True):
@@ -58,7 +60,8 @@ class View:
     def on_subscription(self, raw: bytes) -> None:
         """Handle a subscription message: 1 (subscribe) or 0 (unsubscribe), then the topic.
 
-        In a plain-text dialect, the topic may be followed by more text.
+        In a plain-text dialect, topic and message share one line, so a client may subscribe to "sala " with the space,
+        or to more of the line. The proxy knows only topics, so it gets the part before the first space.
         """
         if raw[:1] not in (b"\x00", b"\x01"):
             return
@@ -94,6 +97,8 @@ class View:
             self._effects.append(SendToSubscribers(write_in(self._dialect, publication, self._zone)))
 
     def _forward_plain_text(self, topic: bytes, raw: bytes) -> None:
+        """Pass on a publication that is not in Coreto's format, such as an external server's, if both it and our
+        dialect are plain text."""
         if self._dialect.format != "text":
             return
         try:

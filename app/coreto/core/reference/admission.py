@@ -32,7 +32,8 @@ class Admission:
         self._emit = emit
 
     def silencing_rule(self, machine: str) -> str:
-        """Return the key of the refusal for a new external server at this address, or an empty string for none."""
+        """Return the key of the refusal for a new external server at this address, or an empty string for none. The
+        reference's own computer, and an unknown address, are never silenced."""
         if machine in ("", "127.0.0.1"):
             return ""
         if EVERY_MACHINE in self.silenced_machines:
@@ -42,12 +43,14 @@ class Admission:
         return ""
 
     def check_cluster(self, request: RankRequest | Heartbeat, cluster: str, now: float) -> None:
-        """Raise `RefusalError` if the sender's `cluster` is not served."""
+        """Raise `RefusalError` if the sender's `cluster` is not served: `no_coordinator` while that may still change,
+        so that the server asks again, and `other_cluster` once the server must stop."""
         was_served = isinstance(request, Heartbeat)  # a server sends heartbeats only after it got a rank
         if self.served.on_heartbeat(cluster, now, was_served=was_served):
             return
         if not self.served.must_stop(cluster):
-            raise RefusalError("no_coordinator")  # the server will ask again
-        if self.served.record_refusal(request.replica):  # the server may stop before the broker has heard of it
+            raise RefusalError("no_coordinator")
+        # The broker reports such a server too, but our refusal may stop the server before it has reached the broker.
+        if self.served.record_refusal(request.replica):
             self._emit(Report(ClusterRefused(role="reference", name="reference", sender=request.user, other=cluster)))
         raise RefusalError("other_cluster", name=request.user)

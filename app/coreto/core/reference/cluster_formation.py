@@ -1,7 +1,8 @@
 """Chooses the initial voters of a new cluster whose N servers start on separate computers.
 
-The first N servers that send the reference their replica ids become the initial voters (rule M0). This set is stored on
-disk before it is sent. There is no other set as long as this cluster lives.
+This runs in the reference; the servers' half is `consensus.bootstrap`. The first N servers that send their replica ids
+(the random ids of their data folders) become the initial voters (rule M0). This set is stored on disk before it is
+sent. There is no other set as long as this cluster lives.
 
 In the protocol and on disk, the set is called `genesis`. With N = 3, a server's request has `genesis: 3`. The first two
 servers get `waiting: 1` and `waiting: 2`, and ask again. The third, and from then on these two, get `genesis` with the
@@ -50,19 +51,22 @@ class ClusterFormation:
         """
         if replica in self._initial_voters:
             return None
-        # If a cluster was formed here, its servers get time to come back after a restart of the reference. If none was,
-        # there is no such wait: `was_served` skips it.
+        # After a restart, the reference serves no cluster yet. If it has formed one earlier, the new servers must wait
+        # a moment, so that the servers of that cluster can claim the reference first. If it has formed none, nobody is
+        # expected, and `was_served=True` skips that wait.
         has_formed_no_cluster = not self._initial_voters
         is_wait_over = self._served.on_waiting_heartbeat(_UNFORMED_CLUSTER, now, was_served=has_formed_no_cluster)
         if is_wait_over:
             return None
         if self._served.must_stop(_UNFORMED_CLUSTER):
-            return {"status": "OK", "genesis": []}  # the server is not among the voters
-        # `waiting` makes the server ask again. Nobody is counted in during this wait, so the 1 is this server alone.
+            # A set of voters without this server makes it give up.
+            return {"status": "OK", "genesis": []}
+        # `waiting` makes the server ask again. We record no server during this wait, so the 1 is this server alone.
         return {"status": "OK", "waiting": 1}
 
     def add_server(self, request: RankRequest, now: float) -> dict[str, Any]:
-        """Count a server in. Return the fields for its reply: the initial voters, or how many servers wait so far."""
+        """Add a server to those that wait. Return the fields for its reply: the initial voters, or how many servers
+        wait so far."""
         if request.replica not in self._initial_voters:
             self._waiting[request.user] = request.replica
             if len(self._waiting) < min(request.genesis, VOTERS_MAX):

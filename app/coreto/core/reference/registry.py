@@ -4,8 +4,9 @@ A server asks for its `rank` once and then sends heartbeats. After `reference_ex
 longer on the `list`, but keeps its rank. If the reference has lost its data, it accepts the ranks that the servers
 report. Safety never depends on the reference (rule M4 of replication.md).
 
-If the cluster has a key, a server that uses a port without it is external, and the others are *trusted*. An external
-server cannot change the data of a trusted one, takes no part in the formation of a cluster, and cannot choose its rank.
+If the cluster has a key, the reference has a port that needs the key, and one that does not. Servers at the first are
+*trusted*, and those at the second are *external*. Without a key, all are trusted. An external server cannot change the
+data of a trusted one, takes no part in the formation of a cluster, and cannot choose its rank.
 """
 
 from __future__ import annotations
@@ -234,8 +235,12 @@ class Registry:
         return error_data(code, refusal.rule, self._catalogue, **refusal.fields)
 
     def _list_rows(self, now: float, *, with_scheme: bool) -> list[dict[str, Any]]:
-        """Return the live servers for the reply to `list`. With `with_scheme`, the field `address` begins with
-        `tcp://`, as `addr` always does."""
+        """Return the live servers for the reply to `list`.
+
+        External servers differ in which field they read, so the address is there twice. `addr` is a ZeroMQ address,
+        such as `tcp://10.0.0.2:5560`. `address` lacks the `tcp://`, unless `with_scheme` is true, as it is for Coreto's
+        own programs.
+        """
         coordinator = self.coordinator(now)
         return [
             {
@@ -256,6 +261,7 @@ class Registry:
         return write_server_list(self._admission.served.cluster, self.coordinator(now), addresses)
 
     def _is_from_coreto_server(self, route: Route) -> bool:
+        """Whether one of Coreto's servers has registered on this connection. Only those send a replica id."""
         return any(server.replica and server.route == route for server in self._servers.values())
 
     # The table of servers.
@@ -296,7 +302,8 @@ class Registry:
         return server
 
     def _register(self, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> RegisteredServer:
-        """Give a new name the rank that it reports, or else the next higher one."""
+        """Give a new name the rank that it reports. If it reports none or a used one, or is not trusted, give it one
+        above all others."""
         self._evict_if_full(now, is_trusted=is_trusted)
         used_ranks = {server.rank for server in self._servers.values()}
         rank = request.rank
