@@ -196,11 +196,11 @@ class ClusterChecker:
                     _service, data = read_reply(frames[-1])
                 except UndecodableError:
                     continue
-                self._measure(question, Answer(data, self._sent_at[question], time.perf_counter()))
+                self._note_answer(question, Answer(data, self._sent_at[question], time.perf_counter()))
                 replies.append((question, data))
         return replies
 
-    def _measure(self, question: Question, answer: Answer) -> None:
+    def _note_answer(self, question: Question, answer: Answer) -> None:
         """Take the network's round trip, the clock's offset and the best reply from an answer."""
         # The reference answers at once, and a reused connection needs no handshake. So this time is the network's.
         if question.target == REFERENCE and question in self._reused and is_network_address(question.address):

@@ -104,8 +104,8 @@ class FetchPlan:
         self._state = state
         self._is_local = is_local
         self.readers = [TopicReader(cursor) for cursor in state.cursors]
-        self._urgent: PlannedFetch | None = None
-        self._routine: PlannedFetch | None = None
+        self._urgent_fetch: PlannedFetch | None = None
+        self._routine_fetch: PlannedFetch | None = None
         self._next_urgent_at = -math.inf
         self._next_routine_at = -math.inf
         self._last_routine_at = -math.inf
@@ -129,18 +129,18 @@ class FetchPlan:
         advances at regular intervals. While `poll` waits, the topics that it still lacks are fetched instead.
         """
         self.deadline = math.inf
-        if not self._has_come(self._paused_until, now):
+        if not self._is_due(self._paused_until, now):
             return
         polled_readers = self._incomplete_readers(poll) if poll else []
-        if self._urgent is None and self._has_room():
-            self._urgent = self._due_urgent_fetch(now, is_polled=bool(polled_readers))
-            if self._urgent is not None:
-                yield self._urgent
-        if self._routine is None and self._has_room() and not self._asks_about_all(self._urgent):
+        if self._urgent_fetch is None and self._has_room():
+            self._urgent_fetch = self._due_urgent_fetch(now, is_polled=bool(polled_readers))
+            if self._urgent_fetch is not None:
+                yield self._urgent_fetch
+        if self._routine_fetch is None and self._has_room() and not self._asks_about_all(self._urgent_fetch):
             stale_readers = polled_readers or [reader for reader in self.readers if reader.complete_at < tail_poll_at]
-            self._routine = self._due_routine_fetch(now, stale_readers)
-            if self._routine is not None:
-                yield self._routine
+            self._routine_fetch = self._due_routine_fetch(now, stale_readers)
+            if self._routine_fetch is not None:
+                yield self._routine_fetch
 
     def on_reply(
         self, fetch: PlannedFetch, first_page: HistoryPage, other_pages: list[HistoryPage | None] | None
@@ -198,7 +198,7 @@ class FetchPlan:
     def _due_urgent_fetch(self, now: float, *, is_polled: bool) -> PlannedFetch | None:
         wanted = [reader for reader in self.readers if reader.has_news]
         skips_pace = self._is_local and is_polled
-        if not wanted or not (skips_pace or self._has_come(self._next_urgent_at, now)):
+        if not wanted or not (skips_pace or self._is_due(self._next_urgent_at, now)):
             return None
         # After a hint, read from the coordinator. A follower learns of the commit a moment later, and might not return
         # the announced message yet.
@@ -213,7 +213,7 @@ class FetchPlan:
 
     def _due_routine_fetch(self, now: float, stale_readers: list[TopicReader]) -> PlannedFetch | None:
         wanted = [reader for reader in stale_readers if not reader.has_news]
-        if not wanted or not self._has_come(self._next_routine_at, now):
+        if not wanted or not self._is_due(self._next_routine_at, now):
             return None
         self._last_routine_at = now
         self._next_routine_at = now if self._is_local else now + FETCH_PACE
@@ -229,7 +229,7 @@ class FetchPlan:
         positions = [reader.position() for reader in readers]
         return PlannedFetch(self._state.fetch_count, readers, positions, now, is_urgent, is_linear)
 
-    def _has_come(self, time: float, now: float) -> bool:
+    def _is_due(self, time: float, now: float) -> bool:
         """Whether `time` has come. If not, set `deadline` to that time at the latest, so that the caller tries
         again."""
         if now < time:
@@ -237,7 +237,7 @@ class FetchPlan:
         return now >= time
 
     def _has_room(self) -> bool:
-        under_way = (self._urgent is not None) + (self._routine is not None)
+        under_way = (self._urgent_fetch is not None) + (self._routine_fetch is not None)
         return len(self._state.unread) + (under_way + 1) * HISTORY_ROWS_MAX <= MESSAGES_AHEAD_MAX
 
     def _asks_about_all(self, fetch: PlannedFetch | None) -> bool:
@@ -250,9 +250,9 @@ class FetchPlan:
 
     def _end(self, fetch: PlannedFetch) -> None:
         if fetch.is_urgent:
-            self._urgent = None
+            self._urgent_fetch = None
         else:
-            self._routine = None
+            self._routine_fetch = None
 
     def _take_page(self, reader: TopicReader, page: HistoryPage, fetch_number: int) -> bool:
         """Add the new messages of a page to the unread ones. Return whether the topic is complete; if not, it must be

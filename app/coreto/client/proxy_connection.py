@@ -110,7 +110,7 @@ class ProxyConnection:
     def update(self, address: str) -> bool:
         """Stay connected to `address`, unless it is empty. Return False if the connection was replaced or cannot be
         made; then publications may be missing."""
-        if self._suits(address):
+        if self._can_keep_connection(address):
             return True
         self.close()
         if address:
@@ -136,7 +136,7 @@ class ProxyConnection:
             self._connection.close()
         self._connection = None
 
-    def _suits(self, address: str) -> bool:
+    def _can_keep_connection(self, address: str) -> bool:
         """Whether the connection can be kept. The timeout of an open socket cannot be changed."""
         if self._connection is None or self._connection.address != address:
             return False

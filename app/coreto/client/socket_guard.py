@@ -93,7 +93,7 @@ class SocketGuard(Generic[Sockets]):
         self._lock = threading.RLock()
         self._using_thread: int | None = None
         """The thread that is inside `use`."""
-        self._is_damaged = False
+        self._must_replace_sockets = False
         """Whether the sockets must be replaced before their next use, because of an interruption or a fork."""
         self.sockets: Sockets | None = None
         self.is_closed = False
@@ -151,17 +151,17 @@ class SocketGuard(Generic[Sockets]):
     def _run(self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
         try:
             self.check_open()
-            if self._is_damaged:  # after a fork, or if a second Ctrl-C has interrupted the closing below
+            if self._must_replace_sockets:  # after a fork, or if a second Ctrl-C has interrupted the closing below
                 self._close_sockets()
             return work(self.sockets or self._open(shared))
         except ClientError:  # an ordinary failure, which leaves the sockets usable
             raise
         except BaseException as interruption:  # such as Ctrl-C, perhaps in the middle of a message
-            self._is_damaged = True
+            self._must_replace_sockets = True
             _drop_locals(interruption)
             raise
         finally:
-            if self._is_damaged or self.is_closed:
+            if self._must_replace_sockets or self.is_closed:
                 self._close_sockets()
 
     def _open(self, shared: SharedContext | None) -> Sockets:
@@ -187,7 +187,7 @@ class SocketGuard(Generic[Sockets]):
         if self._finalizer is not None:
             self._finalizer.detach()
         self._held_context = None
-        self._is_damaged = False
+        self._must_replace_sockets = False
 
     def _reset_after_fork(self) -> None:
         if self._pid != os.getpid():
@@ -196,7 +196,7 @@ class SocketGuard(Generic[Sockets]):
             self._lock = threading.RLock()
             self._using_thread = None
             self._given_context = None
-            self._is_damaged = True
+            self._must_replace_sockets = True
             self._pid = os.getpid()
 
 

@@ -106,7 +106,7 @@ class ConnectionLimiter:
         """The time at which `measure` must be called next, in monotonic seconds."""
         self._closed_endless_message = False
         """Whether the memory of an endless message must be returned to the system."""
-        self._shut_down: set[int] = set()
+        self._closing_descriptors: set[int] = set()
         """The connections of endless messages that ZeroMQ is about to close. None is shut down twice, because its file
         descriptor may belong to another connection by then."""
 
@@ -115,7 +115,7 @@ class ConnectionLimiter:
         any_closed = False
         for frames in receive_all(self.monitor, DRAIN_EVENTS):
             event, descriptor = _MONITOR_EVENT.unpack(frames[0])
-            self._shut_down.discard(descriptor)
+            self._closing_descriptors.discard(descriptor)
             if event != zmq.EVENT_ACCEPTED:  # the connection has closed
                 self.limits.remove(descriptor)
                 self._attentive_until.pop(descriptor, None)
@@ -167,9 +167,9 @@ class ConnectionLimiter:
         endless_senders = self.limits.measure(bytes_received, all_read=all_read)
         for descriptor in self.limits.suspects - former_suspects:
             self._attentive_until[descriptor] = now + ATTENTIVE_SECONDS
-        for descriptor in set(endless_senders) - self._shut_down:
+        for descriptor in set(endless_senders) - self._closing_descriptors:
             close_connection(descriptor)
-            self._shut_down.add(descriptor)
+            self._closing_descriptors.add(descriptor)
         self._closed_endless_message = bool(endless_senders)
         self.messages_read = 0
         if self.limits.is_flooded:

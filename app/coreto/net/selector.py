@@ -51,7 +51,7 @@ class Selector:
         """The backlog of each socket that has one. An empty backlog is removed."""
         self._throttles: dict[Socket, TcpThrottle] = {}
         """For each port whose queue has no limit in ZeroMQ: the means to slow down a connection that floods it."""
-        self._behind: set[Socket] = set()
+        self._falling_behind: set[Socket] = set()
         """The sockets with a throttle whose latest `receive` has reached its limit. If the next one does too, messages
         arrive faster than they are handled. The rest then goes to a backlog, where a flooding connection is
         throttled."""
@@ -89,7 +89,7 @@ class Selector:
         if descriptor is not None and self._poller is not None:
             del self._sockets_by_descriptor[descriptor]
             self._poller.unregister(descriptor)
-        for sockets in (self._check_always, self._check_next, self.ready, self._behind):
+        for sockets in (self._check_always, self._check_next, self.ready, self._falling_behind):
             sockets.discard(socket)
 
     def wait(self, seconds: float) -> set[Socket]:
@@ -164,13 +164,13 @@ class Selector:
         )
         if len(messages) < limit:  # the socket is empty, so its next message will be signalled
             self._check_next.discard(socket)
-            if self._behind:
-                self._behind.discard(socket)
-        elif socket in self._behind:
-            self._behind.remove(socket)
+            if self._falling_behind:
+                self._falling_behind.discard(socket)
+        elif socket in self._falling_behind:
+            self._falling_behind.remove(socket)
             self._fill_backlog(socket)
         elif socket in self._throttles:
-            self._behind.add(socket)
+            self._falling_behind.add(socket)
         return messages
 
     def close(self) -> None:

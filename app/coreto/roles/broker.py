@@ -80,11 +80,11 @@ class BrokerRole(Role):
         clock = MachineClock()
         # The broker registers a session with the servers, and recognises the reply by this name. It is new at each
         # start, so that a late reply to an earlier run is not taken for ours.
-        name = secrets.token_hex(8)
-        self._dispatch = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
+        run_name = secrets.token_hex(8)
+        self._dispatch = Dispatch(run_name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
         self._recorder = self._shared.recorder(self, lambda: self._dispatch.lamport)
-        self._run_name = name
-        self._traffic = BrokerTraffic(name, self._recorder) if self.detailed else None
+        self._run_name = run_name
+        self._traffic = BrokerTraffic(run_name, self._recorder) if self.detailed else None
         """Records every message in the journal; None unless that was asked for."""
         self._dispatch.started_at = time.monotonic()
         # `self.guard` limits the connections of a port, and `flag` is the option that an error message names.
@@ -154,19 +154,19 @@ class BrokerRole(Role):
         if self._traffic:
             self._traffic.from_client(route, raw)
 
-    def _from_server(self, link: bytes, raw: bytes, now: float) -> None:
+    def _from_server(self, routing_id: bytes, raw: bytes, now: float) -> None:
         message = read_backend(raw)
         match message:
             case Answers():
-                self._dispatch.on_answers(link, message, now)
+                self._dispatch.on_answers(routing_id, message, now)
             case Ready():
                 if self._belongs_to_another_user(message):
                     return  # ignored, and not in the journal
-                self._dispatch.on_ready(link, message, now)
+                self._dispatch.on_ready(routing_id, message, now)
             case SessionRegistered():
-                self._dispatch.on_session_registered(link, message, now)
+                self._dispatch.on_session_registered(routing_id, message, now)
         if self._traffic and message is not None:
-            self._traffic.from_server(link, message)
+            self._traffic.from_server(routing_id, message)
 
     def _belongs_to_another_user(self, ready: Ready) -> bool:
         """Without a key any user of this computer can connect, so a server must prove that it knows our secret."""
@@ -188,16 +188,16 @@ class BrokerRole(Role):
             elif isinstance(effect, Report):
                 self._recorder.note(effect.event)
 
-    def _to_server(self, link: bytes, message: BackendMessage, now: float) -> None:
+    def _to_server(self, routing_id: bytes, message: BackendMessage, now: float) -> None:
         """Send a message to a server. If that fails, report it to `Dispatch`, and perform what that decides instead."""
         if self._traffic:
-            self._traffic.to_server(link, message)
-        if not self.send(self._backend, (link, write_backend(message))):
-            self._dispatch.on_unsent(link, message, now)
+            self._traffic.to_server(routing_id, message)
+        if not self.send(self._backend, (routing_id, write_backend(message))):
+            self._dispatch.on_unsent(routing_id, message, now)
             self._perform(self._dispatch.flush(now), now)
 
-    def _probe(self, link: bytes, now: float) -> None:
+    def _probe(self, routing_id: bytes, now: float) -> None:
         """Test the connection to a server: a send to a routing id fails if its connection has closed."""
-        if not self.send(self._backend, (link, PROBE)):
-            self._dispatch.on_broken(link, now)
+        if not self.send(self._backend, (routing_id, PROBE)):
+            self._dispatch.on_broken(routing_id, now)
             self._perform(self._dispatch.flush(now), now)

@@ -113,7 +113,7 @@ class ServerSockets:
         """Proves to the broker that this server belongs to the same user."""
         self.peers = Peers(worker, context, addresses.key, owner)
         self._external_peers = ExternalPeers(worker, context)
-        self._members = ExternalPeers(worker, context, addresses.key)
+        self._cluster_members = ExternalPeers(worker, context, addresses.key)
         """Like `_external_peers`, but with the cluster's key: for the requests of a server that is about to join."""
         self.stall_guard = StallGuard(worker)
         """Enter this for each write to the disk. It keeps taking messages out of the sockets if the write hangs."""
@@ -153,7 +153,7 @@ class ServerSockets:
 
     def from_external_peers(self, ready: set[Socket]) -> Iterator[tuple[int, dict[str, Any]]]:
         """Yield the replies to `to_external_peer` and `to_member`: the id of the request, and the reply's `data`."""
-        replies = [*self._external_peers.receive_replies(ready), *self._members.receive_replies(ready)]
+        replies = [*self._external_peers.receive_replies(ready), *self._cluster_members.receive_replies(ready)]
         for request_id, raw in replies:
             yield request_id, reply_data(raw)
 
@@ -200,7 +200,7 @@ class ServerSockets:
 
     def to_member(self, address: str, request_id: int, request: Request, clock: int, timestamp: float) -> None:
         """Send a request to a server of this cluster."""
-        self._members.send_request(address, request_id, _course_request(request, clock, timestamp))
+        self._cluster_members.send_request(address, request_id, _course_request(request, clock, timestamp))
 
     def publish(self, topic: bytes, body: bytes) -> None:
         self._publisher.send(topic, body)
