@@ -195,7 +195,8 @@ class NetworkChat(Client):
     # The list of servers.
 
     def servers(self) -> list[dict[str, Any]]:
-        """Return the live servers: those on the reference's list, and the others that answer."""
+        """Return the live servers: those on the reference's list, and the others that answer. If the reference is down,
+        ask the servers in the directory instead. Raise `UnreachableError` if nobody answers."""
         if time.monotonic() < self._skips_reference_until:
             return _as_rows(self.directory.ask_servers(self._context))
         try:

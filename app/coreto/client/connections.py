@@ -316,6 +316,8 @@ class Connections:
                 self._open("server", choice.address)
 
     def _on_event(self, endpoint: Endpoint, event: int, now: float) -> None:
+        """Handle an event of a monitor. Any event but a failed attempt (`_RETRIED`) shows that the broker's port had
+        accepted us, even a disconnect. `replies` handles the loss of the connection afterwards."""
         if timer := self._timers.get(endpoint):
             timer.on_event(event, now)
         if endpoint != "broker":
@@ -348,8 +350,12 @@ class Connections:
         return address if self._may_connect_to(address) else self._config.broker
 
     def _may_connect_to(self, address: str) -> bool:
-        """Whether to connect to an address from a list of servers. A client whose routing id is a proof shows it only
-        to this computer and to the broker's. The reference never gets the proof."""
+        """Whether to connect to an address from a list of servers.
+
+        It must have the transport of the broker's address (`tcp` or `inproc`). If our routing id is a proof, the
+        address must also be on this computer or on the broker's: any other might steal the proof. The reference may be
+        anywhere, because it never gets the proof.
+        """
         config = self._config
         transport = address.partition(":")[0]
         host = host_of(address)

@@ -207,6 +207,8 @@ class SubscriptionDriver:
             raise refusal_of(result.code, result.data)
 
     def _on_pages(self, fetch: PlannedFetch, data: dict[str, Any]) -> None:
+        """Pass the reply to a fetch to the plan. If a channel was renamed, subscribe to the hints under its new name.
+        If one was deleted, raise `RefusedError`."""
         try:
             first_page = read_page(self._config.broker, fetch.positions[0], data)
             other_pages = read_other_pages(self._config.broker, fetch.positions[1:], data)

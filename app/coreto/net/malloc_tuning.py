@@ -1,4 +1,8 @@
-"""Makes the GNU C library return more freed memory to the system. Other C libraries do not need this."""
+"""Makes the GNU C library return more freed memory to the system, so that a running cluster stays small.
+
+Its `malloc` keeps freed memory for later use, for example after a flood of messages. With any other C library, these
+functions do nothing.
+"""
 
 from __future__ import annotations
 

@@ -93,7 +93,11 @@ class Selector:
             sockets.discard(socket)
 
     def wait(self, seconds: float) -> set[Socket]:
-        """Wait up to `seconds` (0 or more) for a message on any socket; return the sockets with messages."""
+        """Wait up to `seconds` (0 or more) for a message on any socket; return the sockets with messages.
+
+        First ask the sockets whose signal may have been consumed. Then wait on the file descriptors, and ask each
+        socket whose descriptor has signalled.
+        """
         poll = (self._poller or self._get_poller()).poll
         deadline = time.monotonic() + seconds
         self.ready = ready = set(filter(has_message, self._check_next | self._check_always))

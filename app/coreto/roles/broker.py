@@ -108,7 +108,11 @@ class BrokerRole(Role):
         return ExternalServers(self, self._context, self._external_backends, dispatch)
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Pass what has arrived to `Dispatch`, and then perform the effects that it returns."""
+        """Pass what has arrived to `Dispatch`, and then perform the effects that it returns.
+
+        The backend's ROUTER knows each server by the routing id of its connection. `Dispatch` and its effects call that
+        id a `link`.
+        """
         if self.has_lost_connection(self._backend):  # ZeroMQ does not say whose, so `Dispatch` probes the servers
             self._dispatch.on_disconnected(now)
         if self._backend in ready:

@@ -56,6 +56,7 @@ class ServerClients:
         counts_as_teacher = is_trusted and incoming.service in MEMBERSHIP_CHANGES
         incoming.source = TEACHER if counts_as_teacher else source
 
+        # The rate limit is a token bucket: each request takes a token, and is refused if there is none left.
         if self._rate_limit.take_token(connection, now, _computer_to_charge(incoming, source)):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)
         else:

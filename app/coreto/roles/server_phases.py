@@ -87,7 +87,10 @@ class Repairing:
         return self.repair.deadline()
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Request missing log entries from other servers, and write them to the disk."""
+        """Pass the peers' messages to the repair, and perform its effects: request the damaged entries, and store them.
+
+        A finished write may lead to further effects, so take them until there are none.
+        """
         for item in self._sockets.ports.from_peer_port():
             if isinstance(item, PeerMessage):
                 self.repair.on_peer(item, now)
