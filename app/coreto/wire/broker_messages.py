@@ -1,10 +1,11 @@
-"""Messages between the broker and Coreto's servers (architecture.md §4).
+"""Messages between the broker and Coreto's servers (docs/design/architecture.md §4).
 
     server -> broker   `Ready`               "I am alive", several times a second
     broker -> server   `RegisterSession`     before the first write; answered with `SessionRegistered`
     broker -> server   `Work`                clients' requests; answered with `Answers`
 
-The broker's *session* numbers its writes, so that each takes effect once.
+A *session* is one run of the broker, registered in the log. The broker numbers the writes of its session, so that each
+takes effect once, even if the broker sends it again. `coreto schema` prints the docstrings of these classes.
 """
 
 from __future__ import annotations
@@ -42,12 +43,13 @@ class Ready(BackendMessage, frozen=True, kw_only=True, tag="ready"):
     applied: int
     """The last log index that the server has applied; `commit` is the last committed one."""
     was_served: bool = False
-    """Whether a broker has sent a request to this server since it started."""
+    """Whether a broker has sent a request to this server since the server started. A restarted broker prefers such a
+    server's cluster (see `core.broker.served_cluster`)."""
     proof: bytes = b""
     """On loopback: the proof that the sender belongs to the same user as the broker (`net.security`)."""
     is_stranded: bool = False
-    """Whether this is a learner that hears no coordinator. It takes no part in elections, so it cannot tell whether a
-    majority is left, and would keep a write until its time limit."""
+    """Whether this is a learner that hears no coordinator. The broker then sends writes to other servers, if it can. A
+    voter finds out in an election that no majority is left, but a learner would hold a write until its deadline."""
 
 
 class WorkItem(msgspec.Struct, frozen=True, array_like=True):
@@ -55,6 +57,7 @@ class WorkItem(msgspec.Struct, frozen=True, array_like=True):
     is the idempotency key; a read has none."""
 
     number: int
+    """Positive for a write, and negative for a read."""
     key: RequestKey | None
     left_ms: int
     """Milliseconds until the deadline of the request."""
@@ -84,6 +87,7 @@ class AnswerItem(msgspec.Struct, frozen=True, array_like=True):
 
     number: int
     code: str
+    """`ok`, or the code of the error."""
     index: int
     body: bytes
     copy: int = 0
@@ -100,6 +104,7 @@ class RegisterSession(BackendMessage, frozen=True, kw_only=True, tag="open"):
     """Sent by a broker to get a session for its writes (replication.md §7; Ongaro's thesis §6.3)."""
 
     nonce: str
+    """A random text that identifies this run of the broker."""
 
 
 class SessionRegistered(BackendMessage, frozen=True, kw_only=True, tag="opened"):

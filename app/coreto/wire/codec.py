@@ -1,7 +1,10 @@
-"""Decodes and encodes MessagePack and JSON (protocol.md §4 rules 1 and 2).
+"""Decodes and encodes MessagePack and JSON (docs/design/protocol.md §4, rules 1 and 2).
 
-The first byte of a message shows its encoding, because a MessagePack map never starts with `{`. Lone surrogates, and
-bytes that are not UTF-8, become `UNREADABLE`, so that every decoded string can be encoded again.
+A client may use either encoding. A message that starts with `{` is JSON, because a MessagePack map never does. Any
+other is tried as MessagePack first, and then as JSON, which may begin with white space.
+
+Bytes that are not UTF-8 become the character `UNREADABLE`, and so do *lone surrogates* (half of a UTF-16 pair, which
+JSON can write as an escape). So every decoded string can be encoded again.
 """
 
 from __future__ import annotations
@@ -90,7 +93,8 @@ def _decode_json(raw: bytes) -> Any:  # noqa: ANN401 -- any value may come in
     text = raw.decode(json.detect_encoding(raw), _ERRORS)
     try:
         value = json.loads(text)
-        if _SURROGATE_ESCAPE.search(text):  # most were halves of a pair, which `loads` has joined
+        # `loads` has joined each complete pair into one character, so any surrogate that is left is a lone one.
+        if _SURROGATE_ESCAPE.search(text):
             value = json.loads(_SURROGATE.sub(UNREADABLE, json.dumps(value, ensure_ascii=False)))
     except (ValueError, RecursionError) as error:
         raise UndecodableError(str(error)) from None

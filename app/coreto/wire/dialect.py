@@ -1,7 +1,7 @@
-"""Translates messages for programs whose field names and values differ from Coreto's (protocol.md §4 rule 7).
+"""Translates messages for programs whose field names and values differ from Coreto's.
 
-A *dialect* is a file with tables of names. With `services = {postar = "publish"}` among its rules for requests, a
-client's request for the service `postar` is read as one for `publish`.
+A *dialect* is a file with tables of names (docs/design/protocol.md §4, rule 7). With `services = {postar = "publish"}`
+among its rules for requests, a client's request for the service `postar` is read as one for `publish`.
 
 In every table of a dialect, the name on the left is translated to the name on the right. Replies and publications also
 keep Coreto's field names, so Coreto's clients understand every dialect.
@@ -52,7 +52,7 @@ class Replies(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Also applied to the rows of lists."""
     status: Translations = {}
     accepted: tuple[str, ...] = ()
-    """Rules whose violation counts as a success for these clients, such as `channel_exists`."""
+    """The refusals that are sent to these clients as a success, by their `rule`, such as `channel_exists`."""
     success: str = ""
     """The key of a boolean that says whether the request succeeded; empty for none."""
     top: tuple[str, ...] = ()

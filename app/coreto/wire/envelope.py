@@ -30,7 +30,7 @@ _FAILURES = frozenset({"erro", "error", "falha", "fail"})
 
 def read(raw: bytes) -> Incoming:
     """Return the request in `raw`. If the request is invalid, its `refusal` gives the reason."""
-    return read_typed(raw) or read_tolerantly(raw)
+    return read_typed(raw) or read_tolerantly(raw)  # the first is a fast path for the usual chat messages
 
 
 def read_tolerantly(raw: bytes) -> Incoming:
@@ -93,7 +93,8 @@ def _read_level(value: object) -> Level:
 
 
 def write(shape: Shape, service: str, data: dict[str, Any], clock: int, time: float) -> bytes:
-    """Return a reply in the given format. `clock` and `timestamp` appear twice: in `data` and at the top level."""
+    """Return a reply in the given shape. `clock` and `timestamp` appear twice, in `data` and at the top level, because
+    clients differ in where they look."""
     timestamp = write_timestamp(time, shape.timestamp)
     body = {**data, "timestamp": timestamp, "clock": clock}
     return encode({"service": service, "data": body, "timestamp": timestamp, "clock": clock}, shape.encoding)

@@ -25,7 +25,7 @@ class _Data(msgspec.Struct):
     id: str | None = None
     level: Level | None = None
     min_index: int = 0
-    """With `level`: how fresh a read must be."""
+    """`level` and `min_index` are as in `Incoming`."""
     entrances: bool = False
     """Whether the reply must list the addresses of the servers."""
     name_code: str = ""
@@ -53,13 +53,13 @@ class _Direct(msgspec.Struct, tag_field="service", tag="message"):
 
 _PUBLISH = b"\xa7publish"
 _MESSAGE = b"\xa7message"
-"""The encoded names of the two services."""
+"""The names of the two services in MessagePack, where 0xa7 begins a string of 7 bytes."""
 _decoder = msgspec.msgpack.Decoder(_Publish | _Direct)
 
 
 _DEFAULT_SHAPE = Shape()
 _SECONDS_MAX = 1e10
-"""Timestamps up to this one are certainly seconds."""
+"""A timestamp up to this one is certainly in seconds, and not in milliseconds."""
 
 
 def read_typed(raw: bytes) -> Incoming | None:
@@ -81,7 +81,7 @@ def read_typed(raw: bytes) -> Incoming | None:
         return None
     has_default_shape = isinstance(data.timestamp, float) and 0 <= data.timestamp <= _SECONDS_MAX
     shape = _DEFAULT_SHAPE if has_default_shape else Shape("msgpack", timestamp_kind(data.timestamp))
-    return Incoming(  # hot path: an empty field saves its call
+    return Incoming(  # the conditions only save a function call for an empty field
         shape,
         service,
         request,

@@ -7,13 +7,14 @@ FRAME_BYTES_PEER = 4 * 1024 * 1024
 """Maximum bytes of a frame between Coreto's roles."""
 
 SUBSCRIPTION_BYTES = 512
-"""Maximum bytes of a subscription. Readers of the text view can subscribe to two names."""
+"""Maximum bytes of a subscription. It has room for two names: a line of the text view begins with the topic and the
+author, and a reader may subscribe to both."""
 
 FRAMES_PER_MESSAGE = 8
 """Maximum frames of a message from a client."""
 
 NAME_CHARACTERS = 32
-"""Maximum characters of a name, after trimming and NFC."""
+"""Maximum characters of a name, after trimming and Unicode normalization (NFC)."""
 
 TEXT_BYTES = 4096
 """Maximum bytes of a message text, in UTF-8."""
@@ -40,8 +41,8 @@ SEARCH_PLACES_MAX = 1_000
 """Maximum conversations that a `search` request names."""
 
 PLACES_MAX = 50
-"""Maximum conversations in a `places` reply, besides those with unread direct messages. It names the others in
-`omitted`."""
+"""Maximum conversations in a reply to `places` (the list of a user's conversations), besides those with unread direct
+messages. Of further ones, the reply has only the names, in `omitted`."""
 
 UNREAD_MAX = 100
 """Maximum unread messages that `places` counts in each conversation."""

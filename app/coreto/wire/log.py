@@ -2,8 +2,12 @@
 
 A `Batch` contains consecutive entries of one epoch in encoded form. These bytes are sent and stored unchanged.
 
-Entries are never rewritten, so each must be applied by the rules of the version that logged it. A new field therefore
-has a default that means "as before".
+Entries are never rewritten, and replaying an old log must give the same state again. So each entry must be applied by
+the rules of the version that logged it. When a rule changes, the command gets a new field, or a subclass, whose default
+selects the old rule. That is why some flags, such as `uses_ids`, are true in every new entry.
+
+The structs are encoded as arrays, which begin with the `tag` of their class. `coreto schema` prints the docstrings of
+the classes that messages contain.
 """
 
 from __future__ import annotations
@@ -24,6 +28,7 @@ CommandKind = Literal[
 Decision = Literal[
     "close", "open", "slow", "mute", "unmute", "hide", "mute_author", "code", "free", "free_all", "confirm", "admit"
 ]
+"""What a teacher can do; see the table in `ModerateCommand`."""
 
 
 class Epoch(NamedTuple):
@@ -166,7 +171,7 @@ class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
     by_teacher: bool = False
     """Whether the teacher sent the command. The teacher is allowed to change every channel."""
     pins: bool = False
-    """Whether only the teacher can replace this topic."""
+    """Whether only the teacher can later replace the topic that this command sets."""
 
 
 class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
@@ -322,7 +327,8 @@ def is_majority(members: set[str], config: Config) -> bool:
 
 
 def may_hold_config(batch: Batch) -> bool:
-    """Whether `batch` might contain a `Config`. The batch is not decoded."""
+    """A quick test without decoding: False means that `batch` has no `Config`. True may be wrong, because the same
+    bytes can occur by chance."""
     return _CONFIG_PREFIX in batch.body
 
 

@@ -1,12 +1,13 @@
-"""Finds the name that another name could be mistaken for.
+"""Finds the protected name that another name could be mistaken for, so that nobody can pose as its owner.
 
 Two names that people really have must both be allowed: Iara and Lara, Erna and Ema, Rafaela and Rafael A. So names are
 compared word by word and letter by letter, and only these differences are ignored:
 
 - case, the signs between and around words, and the accents of Latin letters if one name has none at all;
 - a digit, or a letter of another script, that looks like a Latin letter;
-- a capital I where only an l can stand, and an l where only a capital I can;
-- any symbol or letter of another script inside a Latin word: no table has all that look alike.
+- a capital I in place of a small l (`AIice`), and the reverse (`lgor`), where no real name would have that letter;
+- any other symbol or foreign letter inside a Latin word. It matches every letter, because no table lists all the
+  characters that look alike.
 
 So `j0ao` and `JOAO` pass for `João`, but `Joana` does not. Each name is reduced to a `_Skeleton` without these
 differences, and the skeletons are compared.
@@ -63,7 +64,8 @@ class _Skeleton(NamedTuple):
     """What remains of a name without the differences that are ignored (the term is from Unicode's UTS 39)."""
 
     spellings: frozenset[str]
-    """The words in small letters without accents: with the symbols as letters, and as spaces."""
+    """The words in small letters without accents. A symbol may replace a letter or separate two words, so there are up
+    to two spellings: `jo$e` gives `jo?e` and `jo e`."""
     accents: str
     """The letters with accents, in order."""
 
@@ -130,7 +132,8 @@ def _as_latin_word(word: str) -> str:
 
 
 def _is_word_character(character: str) -> bool:
-    """Marks count, because they are the vowels of many scripts."""
+    """Whether this is a letter, a digit or a combining mark. Marks count, because they are the vowels of many
+    scripts."""
     return unicodedata.category(character)[0] in "LNM"
 
 

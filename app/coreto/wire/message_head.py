@@ -1,4 +1,8 @@
-"""Reads only the service and the Lamport value of a message, for the journal."""
+"""Reads only the service and the Lamport value (the *stamp*) of a message, without decoding the rest.
+
+The journal needs them for each message that it records, and an injected fault may affect only one service. The bytes
+may come from any program, so malformed ones give empty values instead of an error.
+"""
 
 from __future__ import annotations
 
@@ -42,5 +46,5 @@ def stamp_of(raw: bytes) -> tuple[str, int]:
     try:
         head = (_stamped_json_decoder if raw[:1] == b"{" else _stamped_decoder).decode(raw)
     except MALFORMED:
-        return service_of(raw), 0
+        return service_of(raw), 0  # `data` may be no map, while the service is still readable
     return printable(head.service), as_clock(head.data.clock) or 0

@@ -3,9 +3,12 @@
 The chat has no accounts. A user who wants a name for herself *protects* it with a *code*: a password that Coreto
 generates. Her requests then carry the code, and the servers store only its hash.
 
-A code is random, with 66 bits, so a fast hash without a salt is enough. Its form, such as `kfm7-pqa3-zzt9-wec4`, is
-unlike any word. So a code that was typed in the wrong place can be kept out of messages and files. But lists such as
-`msg2 msg3 msg4 msg5` and `cap2-sec3-tab4-pag5` have this form too, and must be sent.
+A code is random, with 66 bits, so a fast hash without a salt is enough.
+
+Its form, such as `kfm7-pqa3-zzt9-wec4`, is unlike any word. So if a user types her code in the wrong place,
+`has_stray_code` can keep it out of messages and files. But harmless lists such as `msg2 msg3 msg4 msg5` and
+`cap2-sec3-tab4-pag5` have this form too, and must not be blocked. `looks_random` tells them apart, and every generated
+code passes that test.
 """
 
 from __future__ import annotations
@@ -42,8 +45,8 @@ def new_code() -> str:
 
 
 def looks_random(text: str) -> bool:
-    """Whether some groups between dashes are unlike a list of numbered things: their letters differ, and not all of
-    them can be pronounced."""
+    """Whether groups that are joined by dashes look like a code, and not like a list of numbered things. That is so if
+    no two groups have the same letters (unlike `msg2-msg3`), and one has no vowel (unlike `cap2-sec3`)."""
     letters = [group[:3] for group in text.lower().split("-")]
     all_differ = len(set(letters)) == len(letters)
     all_have_vowels = all(set(group_letters) & set("aeu") for group_letters in letters)
@@ -63,7 +66,8 @@ def code_in(text: str) -> str:
 
 
 def hash_of(typed_code: str) -> str:
-    """Return the hash by which the servers know a code. Any other text has a hash that no code has."""
+    """Return the hash by which the servers know a code, or an empty string for an empty text. A text without a code
+    gets a hash that matches no code."""
     return _hash_of(typed_code[:TYPED_MAX]) if typed_code else ""
 
 

@@ -1,7 +1,7 @@
-"""Checks names and message texts and returns them in canonical form (protocol.md §3, "Names").
+"""Checks names and message texts, and returns them in canonical form (docs/design/protocol.md §3, "Names").
 
-Names are normalised before they enter the log, because Unicode tables differ between computers (replication.md §7,
-"Apply is deterministic").
+Names are normalised before they enter the log, and not when it is applied. Unicode tables differ between computers, so
+servers could otherwise derive different states from the same log (docs/design/replication.md §7).
 
 Two different names must not look the same. So every kind of space becomes a plain space, a letter and its accent become
 one character, and invisible characters are refused unless they are part of an emoji.
@@ -18,7 +18,7 @@ from coreto.wire.limits import NAME_CHARACTERS, TEXT_BYTES, UNREADABLE
 from coreto.wire.refusal import RefusalError
 
 RESERVED = frozenset({"servers", "replica", "replicate", "replication"})
-"""Names that servers use as topics."""
+"""The topics on which servers publish to each other. No user or channel may have one as its name."""
 
 NAME_CACHE_SIZE = 8_192
 """Size of the cache of checked names."""
@@ -45,7 +45,8 @@ _NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
 
 
 def clean_name(value: str) -> str:
-    """Return `value` trimmed and in NFC; raise `RefusalError` if it is not allowed."""
+    """Return `value` trimmed and in Unicode's normal form NFC; raise `RefusalError` if it is not allowed. Long values
+    bypass the cache, so that they cannot fill the memory."""
     return _clean_name_cached(value) if len(value) <= NAME_CHARACTERS else _clean_name(value)
 
 

@@ -5,8 +5,10 @@
     replication  Append -> AppendAccepted or AppendRejected
     handover     HandoverRequest -> TimeoutNow
 
-On the wire, in journals and in scripts a message is known by its `tag`, and a field by its `name` if it has one. These
-never change, because servers of different releases must understand each other.
+On the wire, in journals and in scripts, a message is known by its `tag`, and a field by the `name` in its
+`msgspec.field`, if it has one. These may differ from the Python names: `PreVote` is `call`, for example. They never
+change, because servers of different releases must understand each other. `coreto schema` prints the docstrings of these
+classes.
 """
 
 from __future__ import annotations
@@ -227,7 +229,8 @@ class SnapshotRequest(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"
     transfer: TransferId
     number: int
     losses: int = 0
-    """How often this part is known to have been lost. It is sent again only if this number has grown."""
+    """How often this part is known to have been lost (see `SnapshotSent`). The part is sent again only if this number
+    has grown, because it may otherwise still be on its way over a slow link."""
 
 
 class SnapshotSent(PeerMessage, frozen=True, kw_only=True, tag="snapshot_sent"):
@@ -247,6 +250,7 @@ class SnapshotPart(PeerMessage, frozen=True, kw_only=True, tag="snapshot_part"):
     checksum: int
     """The CRC-32 of the bodies of all parts up to this one."""
     ends_page: bool
+    """Whether `body` has the last bytes of a page, so that the receiver can decode the page now."""
     end: SnapshotEnd | None = None
     """Set in the last part."""
 

@@ -1,6 +1,9 @@
-"""Reads and writes publications. A publication has two frames: a topic and a map (protocol.md §3).
+"""Reads and writes publications. A publication has two frames: a topic and a map (docs/design/protocol.md §3).
 
 The map contains the values in `data` a second time at the top level, because some clients expect them there.
+
+The coordinator's announcements are publications too. The stored messages in a reply to `history` are read into the same
+class, `Publication`.
 """
 
 from __future__ import annotations
@@ -39,9 +42,10 @@ class Publication(msgspec.Struct, frozen=True):
     change: str = ""
     """`topic`, `rename` or `remove` if this is the change of a channel."""
     by_teacher: bool = False
-    """Whether the teacher wrote the message. Only a history says so, because anybody can publish."""
+    """Whether the teacher wrote the message. This is read only from a reply to `history`: a publication could be
+    forged."""
     private: bool = False
-    """Whether a history says that this is a direct message to a protected name."""
+    """Whether this is a direct message to a protected name. This too is read only from a reply to `history`."""
 
 
 class Announcement(msgspec.Struct, frozen=True):
@@ -189,12 +193,13 @@ class HistoryPage(msgspec.Struct, frozen=True):
     """The log index at which the channel was created, or 0 if it is unknown. A channel that is deleted and created
     again gets a new one."""
     about: str = ""
-    """The topic of the channel."""
+    """The line that describes the channel (its *topic*, in the other sense of the word)."""
     renamed: str = ""
     """The name that the channel has now, if the request used another."""
     is_removed: bool = False
     author: str = ""
-    """Who removed or renamed the channel, if the page says that, or else who set its topic."""
+    """The user who removed or renamed the channel, if `is_removed` or `renamed` is set. Otherwise the user who set
+    `about`."""
 
 
 def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> HistoryPage:

@@ -2,6 +2,9 @@
 
 Students' programs use different keys for the same field, such as `user`, `username` or `from`, so the functions accept
 aliases (docs/design/protocol.md §2, and §4 rule 5).
+
+The functions raise `RefusalError` for an invalid field. Helpers named `_or_empty` and `_or_zero` ignore an invalid
+value instead; they read optional fields.
 """
 
 from __future__ import annotations
@@ -268,8 +271,8 @@ def _user_with_code(data: Data) -> str:
 
 
 def _require_code(data: Data) -> None:
-    """Refuse a request without a generated code. A password that somebody has chosen is refused too: it would cross
-    the network unencrypted."""
+    """Refuse a request without a code in the form that Coreto generates. Users may not choose a password of their own:
+    they might use it elsewhere too, and it would cross the network unencrypted."""
     if not code_in((as_text(data.get(NAME_CODE)) or "")[:TYPED_MAX]):
         raise RefusalError("name_code_form")
 

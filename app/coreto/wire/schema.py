@@ -1,8 +1,10 @@
 """Generates the JSON Schema of every message (`coreto schema`).
 
-Servers exchange their structs as they are. Requests, replies and publications have the form of the course protocol
-(protocol.md §2 and §3), so their schemas are built around the structs' fields. The document as a whole accepts any
-request.
+The messages between Coreto's roles are structs, so msgspec generates their schemas, with the docstrings of the classes
+as descriptions. Requests, replies and publications have the envelope of the course protocol (docs/design/protocol.md §2
+and §3), so the functions here build their schemas around the structs' fields.
+
+The top level of the document validates any request. The keys `replies`, `peers` and so on list the other schemas.
 """
 
 from __future__ import annotations
@@ -74,6 +76,7 @@ def schema() -> Schema:
             "Announced": _announcement_schema(),
         },
     }
+    # Encoding and decoding gives a copy of plain JSON values, which shares nothing with the constants above.
     return dict(msgspec.json.decode(msgspec.json.encode(document)))
 
 

@@ -1,4 +1,8 @@
-"""The list of servers to which a client can send its requests directly, without the broker (protocol.md §2)."""
+"""The list of servers to which a client can send its requests directly, without the broker.
+
+A client asks for it with an ordinary request, and uses it if the broker fails (docs/design/protocol.md §2). On the
+wire, these addresses are called *entrances*.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +20,12 @@ class ServerList(msgspec.Struct, frozen=True, omit_defaults=True):
     cluster: str
     coordinator: str
     servers: dict[str, str]
-    """The address of each server, by name."""
+    """The addresses by name. A server lists the voters here, and the reference lists the cluster's live servers."""
     learners: dict[str, str] = {}
     """The addresses of the servers that copy the log but do not vote. Only the coordinator knows them."""
     roles: dict[str, str] = {}
-    """In a cluster on several computers: the addresses of `broker`, `proxy`, `reference` and `journal`, which run on
-    one of them. Otherwise only that of the `proxy`."""
+    """In a lab: the addresses of `broker`, `proxy`, `reference` and `journal` on the first machine, so that clients can
+    follow a take-over. Otherwise only the address of the `proxy`."""
 
 
 def write_server_list(

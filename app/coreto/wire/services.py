@@ -1,6 +1,8 @@
-"""The requests of the course protocol, as typed structs (protocol.md §2).
+"""The requests of the course protocol, as typed structs (docs/design/protocol.md §2).
 
-`request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service.
+`request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service. The
+docstring of each says what it asks for; `coreto schema` prints it. Fields that any request may have, such as `id` and
+`name_code`, are in `Incoming`, at the end of this file.
 """
 
 from __future__ import annotations
@@ -80,7 +82,8 @@ class DirectText(Request, frozen=True, tag="message"):
     dst: str
     message: str
     warn: bool = False
-    """Whether to refuse the message if `dst` may have changed hands since the sender's last message to it."""
+    """Whether to refuse the message if the name `dst` may have passed to another person since the sender's last message
+    to it. The client can then warn its user, and send it again without this flag."""
 
 
 class OtherChannel(msgspec.Struct, frozen=True):
@@ -148,7 +151,7 @@ class Places(Request, frozen=True, tag="places"):
     ignored: tuple[str, ...] = ()
     """Users whose messages are not counted."""
     only: tuple[str, ...] = ()
-    """Return only these conversations, which an earlier reply has `omitted`."""
+    """Return only these conversations. A client uses this for those that an earlier reply only named in `omitted`."""
 
 
 class ChangeChannel(Request, frozen=True, tag="change_channel"):
@@ -173,7 +176,7 @@ class Moderate(Request, frozen=True, tag="moderate"):
     """The user who is muted, whose messages are hidden, or whose name gets a new code or is freed."""
     number: int = 0
     """For `slow`: seconds between two messages, or 0 for no limit. For `hide` and `mute_author`: the log index of
-    one message. For `confirm`: the digits of the request."""
+    one message. For `confirm`: the digits that identify one `Claim`."""
 
 
 class Status(Request, frozen=True, tag="status"):
@@ -223,7 +226,8 @@ class Heartbeat(Request, frozen=True, tag="heartbeat"):
     replica: str = ""
     cluster: str = ""
     silenced: tuple[str, ...] = ()
-    """From a coordinator: the addresses of the muted computers, or `EVERY_MACHINE` while the class is closed."""
+    """From a coordinator: the addresses of the computers whose users the teacher has muted, or `EVERY_MACHINE` while
+    the teacher has closed the chat. The reference lists no new external server from them."""
 
 
 class Members(Request, frozen=True, tag="members"):
@@ -324,6 +328,7 @@ class Incoming(msgspec.Struct, array_like=True):
     """Chosen by the client, and the same in all retries of a write."""
     level: Level = "session"
     min_index: int = 0
+    """The highest log index that the client has seen (see `Level`)."""
     source: str = ""
     """The address of the computer that sent the request, or `TEACHER`; empty if unknown. The sender cannot choose
     it."""

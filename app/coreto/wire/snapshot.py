@@ -23,7 +23,8 @@ class TableRows(msgspec.Struct, frozen=True, array_like=True):
     rows: list[tuple[Any, ...]]
     """The columns of the key, then those of the value."""
     deleted: list[tuple[Any, ...]] = []
-    """The keys of rows to delete, because they were deleted after an earlier page had them."""
+    """The keys of rows to delete. The chat goes on during a transfer, so a row that an earlier page has delivered may
+    have been deleted since."""
 
 
 class SnapshotEnd(msgspec.Struct, frozen=True, array_like=True):

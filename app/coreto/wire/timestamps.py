@@ -1,5 +1,5 @@
-"""Reads the Lamport values and timestamps that external programs send, and writes timestamps (protocol.md §4 rules 3
-and 4).
+"""Reads the Lamport values and timestamps that external programs send, and writes timestamps (docs/design/protocol.md
+§4, rules 3 and 4).
 
 A Lamport value that is invalid or too large is ignored: a single 2^63 in the log would raise every Lamport clock
 permanently.
@@ -13,11 +13,13 @@ from typing import Any, Literal
 from coreto.wire.limits import CLOCK_MAX
 
 TimestampKind = Literal["float", "int", "int_ms", "float_ms", "iso", "hms"]
+"""The format of a timestamp: Unix seconds, Unix milliseconds (`_ms`), ISO 8601, or `HH:MM:SS`. A reply uses the format
+of its request."""
 
 _CLOCK_KEYS = ("clock", "lamport_clock", "logical_clock")
 _DIGITS_MAX = 12
 _MILLISECONDS_FROM = 1e11
-"""A larger timestamp is in milliseconds."""
+"""A larger timestamp is in milliseconds: as seconds, it would be after the year 5000."""
 
 
 def read_clock(envelope: dict[Any, Any], data: dict[Any, Any]) -> int | None:
