@@ -7,6 +7,9 @@ An election usually gives these events, in this order:
 3. `RoleChanged` to candidate: it proposes a new epoch, and the voters answer (`Promised`, `PromiseRefused`).
 4. `RoleChanged` to establishing: a majority has promised, and it writes a noop.
 5. `RoleChanged` to coordinator: a majority has stored the noop. `Announced` and `FirstAcknowledged` follow.
+
+In each event, `name` is the server that reports it. `epoch` is the counter of an epoch, and `epoch_id` the replica id
+of the candidate that proposed it. The `tag` of a class is its name in journal files.
 """
 
 from __future__ import annotations

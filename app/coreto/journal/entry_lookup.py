@@ -1,7 +1,8 @@
 """Finds the events of a journal that concern one entry of the replicated log.
 
-The coordinator sends an entry in an `append`; `entries` and `mend_give` carry it to a server that asked for it. A
-follower confirms it with an `ack`, and a server's `answers` tell the broker the result.
+These kinds of messages concern an entry. The coordinator sends it in an `append`. A candidate that has fetched it gets
+it in `entries`, and a server that repairs its log in `mend_give`. A follower confirms it with an `ack`, and a server's
+`answers` give the broker the result.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ KINDS_WITH_ENTRIES = frozenset({"append", "entries", "mend_give"})
 
 
 def events_about_entry(events: Iterable[Event], index: int) -> list[Event]:
-    """Return the events that concern the entry at `index`: the first event of each kind from each role, and every
-    change of coordinator."""
+    """Return the events that concern the entry at `index`, and every change of coordinator. Of the events with the same
+    type, role, peer and kind, keep only the first: every later `ack` confirms the entry again, for example."""
     first_events: dict[tuple[object, ...], Event] = {}
     for event in events:
         if isinstance(event, RoleChanged):
@@ -37,6 +38,7 @@ def is_acknowledgement(event: Event) -> bool:
 
 def requests_answered(event: Message, index: int) -> list[str]:
     """Return the request numbers of those writes in `event` that are stored in the log entry at `index`."""
+    # The broker gives reads negative numbers.
     return [item.who for item in event.items if item.index == index and not item.who.startswith("-")]
 
 

@@ -1,7 +1,7 @@
 """The base class of all events of the journal, the record of what happened in a cluster.
 
-An event's id names its lane and its incarnation: `s1:9f3a1c:42` is the 42nd event of the run `9f3a1c` of the server
-`s1`.
+Each start of a role begins a new *run* (also called its incarnation), which has a random id. An event's id has its
+lane, its run and a number: `s1:9f3a1c:42` is the 42nd event of the run `9f3a1c` of the server `s1`.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ import msgspec
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_field="event", gc=False):
-    """Something that happened to a role. The recorder fills in the fields from `lane` to `id`.
+    """Something that happened to a role. The recorder fills in the fields from `clock` to `id`.
 
-    Events form no cycles, and looking for some would take a quarter of the time of reading a journal (`gc`).
+    `gc=False` hides events from the garbage collector. They form no reference cycles, and its search for cycles would
+    take a quarter of the time of reading a journal.
     """
 
     role: str

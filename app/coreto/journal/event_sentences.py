@@ -78,7 +78,7 @@ CORRECTIONS = {
 """For `ClockCorrected.how`."""
 
 SIMULATED = "simulated"
-"""The rule of a `Violated` event from the simulator; its first name is the invariant."""
+"""The `rule` of a `Violated` event from the simulator. Its `names[0]` is then a key of `INVARIANTS`."""
 INVARIANTS = {
     "I1": N_("one epoch has two coordinators"),
     "I2": N_("two servers committed different entries at the same position in the log"),
@@ -98,7 +98,7 @@ INVARIANTS = {
 
 def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object) -> str:
     """Convert a code to a sentence in the user's language. Return an unknown code unchanged."""
-    # A journal may contain any text as a code, so it must not be a template.
+    # An unknown code is not passed to `_`: it comes from a file, and braces in it would be taken for placeholders.
     return _(sentences[code], **fields) if code in sentences else code
 
 

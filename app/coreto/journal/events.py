@@ -1,4 +1,9 @@
-"""All events of a cluster. The command `/why`, the diagrams and the web page use them."""
+"""All events of a cluster. The command `/why`, the diagrams and the web page use them.
+
+The events of elections, of messages and of tapped systems are defined in modules of their own, and exported here too.
+The `tag` of a class is its name in journal files. Fields such as `reason` hold codes, for which `event_sentences` has
+the texts. docs/design/journal.md describes the file format.
+"""
 
 from __future__ import annotations
 
@@ -151,7 +156,8 @@ class SnapshotChanged(Event, frozen=True, kw_only=True, tag="snapshot_changed"):
     source: str
     step: str
     index: int = 0
-    """The commit index when it begins, the length of its own log meanwhile, and the last entry of the snapshot."""
+    """A log index. For `begun`: the coordinator's commit index. For `progress`: the length of the server's own log. For
+    `installed`: the last entry that the snapshot includes."""
     bytes: int = 0
     reason: str = ""
     """Why it was abandoned; see `SNAPSHOT_REASONS`."""
@@ -175,7 +181,7 @@ class ServerLost(Event, frozen=True, kw_only=True, tag="server_lost"):
 class BrokerOpened(Event, frozen=True, kw_only=True, tag="broker_opened"):
     """Reports that the broker started to forward writes.
 
-    `start`: the log index of its first command, which identifies this run of the broker.
+    `start`: the id of its session, which is the log index of the entry that registered the session.
     """
 
     start: int
@@ -300,6 +306,7 @@ class FaultChanged(Event, frozen=True, kw_only=True, tag="fault_changed"):
     amount: float = 0.0
     """Seconds, parts per million, or the share of messages that are affected."""
     spread: float = 0.0
+    """For a delay: by how many seconds it varies at random."""
     kind: str = ""
     """The kind of message that is affected, or the point in the next write at which a server is killed."""
 
@@ -321,7 +328,7 @@ class RoleEnded(Event, frozen=True, kw_only=True, tag="role_ended"):
 
 
 class Violated(Event, frozen=True, kw_only=True, tag="violated"):
-    """Reports that the monitor found a violation of one of its rules."""
+    """Reports that the monitor, which checks each event against the protocol's invariants, found a violation."""
 
     rule: str
     message: str

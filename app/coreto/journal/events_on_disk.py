@@ -2,6 +2,12 @@
 
 The file holds the journal's lines in blocks, which are decoded whenever they are needed. State events stay in memory,
 because most questions need only them.
+
+A diagram of one period must know whether each of its messages ever arrived. Most `Received` events (*receipts*) are in
+the block of their `Sent` or in the next, so the diagram reads the neighbouring blocks too. A *late* receipt, whose
+`Sent` is in neither its own block nor the previous one, stays in memory instead.
+
+The functions at the end of this file work both on `StoredEvents` and on a plain list.
 """
 
 from __future__ import annotations
@@ -21,7 +27,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import Received, Sent, Snapshot, Traffic, snapshot_subject
 
 LATE_RECEIPTS_MAX = 50_000
-"""Maximum messages in memory that arrived more than a block after they were sent."""
+"""Maximum late receipts in memory."""
 NEIGHBOURS = 2
 """Blocks on each side of a period that may hold the other end of its messages."""
 
@@ -38,7 +44,7 @@ class _Block(NamedTuple):
     events_in_memory: list[Event]
     """Its state events and late receipts."""
     subjects: frozenset[object]
-    """What its snapshots are about."""
+    """The `snapshot_subject` of each `Snapshot` event in it, so that `snapshots_before` can skip the block unread."""
 
 
 class StoredEvents(Sequence[Event]):
@@ -55,7 +61,8 @@ class StoredEvents(Sequence[Event]):
         self._until = math.inf
         """`_since` and `_until` limit a view to a period; see `between`."""
         self._last_receipts: dict[str, tuple[int, Received]] = {}
-        """The last message that each lane received, with the offset of its block."""
+        """The last message that each lane received, with the offset of its block. Diagrams need it (see
+        `events_for_diagram`)."""
         self._ids_sent_in_block: set[str] = set()
         """The ids of the messages that were sent in the latest block."""
         self._late_receipt_count = 0
@@ -134,7 +141,8 @@ class StoredEvents(Sequence[Event]):
         return [event for event in events_in_memory if not isinstance(event, Traffic)]
 
     def limits(self) -> list[float]:
-        """Return some times, among which are the earliest and the latest."""
+        """Return a list of times whose minimum and maximum are those of all events. It reads as few blocks as
+        possible."""
         times = []
         for block in self._blocks:
             if self._covers(block):
@@ -165,12 +173,12 @@ class StoredEvents(Sequence[Event]):
         return block_starts[-block_count] if len(block_starts) > block_count else -math.inf
 
     def begin_of_last(self, periods_max: int, period_seconds: float) -> float:
-        """Return the time from which the rest of the journal fills about `periods_max` periods with events; minus
-        infinity if the whole journal fills no more than that.
+        """Return where a replay must begin to show the end of the journal in about `periods_max` periods of
+        `period_seconds`. Periods without events do not count. Return minus infinity if the whole journal fits.
 
-        A replay has a limited number of frames with messages, each for one period, and spends them on the journal's
-        end. With busy blocks for 0-10 s, 10-20 s and 20-30 s, 25 periods of 1 s suffice for the last two: the result
-        is 10. The last block is always included.
+        The page's replay has one frame for each period, and only a limited number of frames with messages. For example,
+        with busy blocks for 0-10 s, 10-20 s and 20-30 s, 25 periods of 1 s suffice for the last two blocks, so the
+        result is 10. The last block is always included.
         """
         filled_periods = 0.0
         begin = math.inf
@@ -205,7 +213,8 @@ class StoredEvents(Sequence[Event]):
         return list(by_subject.values())
 
     def around(self, since: float, until: float) -> list[Event]:
-        """Return all events of the blocks in and near a period, and of the other blocks what is in memory."""
+        """Return all events of the blocks in and near a period. Of the other blocks, add the events that are in
+        memory."""
         blocks = self._blocks
         indexes = [index for index, block in enumerate(blocks) if block.last >= since and block.first <= until]
         nearby_indexes = {index + step for index in indexes for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}

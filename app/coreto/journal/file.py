@@ -40,7 +40,7 @@ READ_BYTES_MAX = FILE_BYTES_MAX + FILE_BYTES_MAX // 16
 BLOCK_BYTES = 256 * 1024
 """Lines are decoded together, about this many bytes at a time."""
 LARGE_BYTES = 4 << 20
-"""A larger journal takes so long to read that people should see its beginning meanwhile."""
+"""A larger journal takes so long to read that its first events are shown meanwhile (see `read_beginning`)."""
 IN_MEMORY_BYTES_MAX = 512 * 1024
 """Size of the largest journal that `open_journal` reads without a temporary file."""
 LINE_BYTES_TYPICAL = 256
@@ -72,8 +72,8 @@ class JournalError(ExplainedError):
 
 
 class JournalFile:
-    """Writes events; may be used from any thread. Events about messages and applied log entries are written in blocks,
-    and all others immediately."""
+    """Writes events; may be used from any thread. `Traffic` events are buffered, because there are many. Any other
+    event flushes the buffer, so it is in the file even if the program is killed right afterwards."""
 
     def __init__(
         self,
@@ -206,7 +206,8 @@ def _events_of(lines: list[Event | Routine]) -> list[Event]:
 
 
 def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]) -> Header:
-    """`add` gets whole lines with their events, and appends them to `events`."""
+    """Read a journal block by block, and return its header. `add` is called with the bytes and the events of each
+    block, and must append the events to `events`. This function uses `events` only to put it into a `JournalError`."""
     try:
         if path.stat().st_size > READ_BYTES_MAX:
             raise _too_large(path, events)

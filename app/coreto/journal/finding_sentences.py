@@ -1,6 +1,8 @@
-"""For each finding of the tap: what happened, and what to do.
+"""The sentences for each finding of the tap: what happened, and what to do.
 
-A finding has a code, and values for the placeholders; `{host}` and `{peer}` are the programs involved.
+A *finding* (the event `Found`) is a likely mistake that the tap has noticed in a project's traffic. It has a code, and
+values for the placeholders; `{host}` and `{peer}` are the programs involved. `describe_finding` takes its sentence from
+`FINDINGS` or `_CAUSES`, and adds one from `_LOCATIONS`. `describe_fix` takes the advice from `_FIXES`.
 """
 
 from __future__ import annotations
@@ -159,7 +161,8 @@ _LOCATIONS = {
     ),
     "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
 }  # fmt: skip
-"""Where the messages were dropped. The findings in older journals lack the values for these sentences."""
+"""A further sentence that says where the messages were dropped. It is chosen as in `_FIXES`, so it is left out for
+findings from older journals, which lack its values."""
 _FIXES = {
     "no_delimiter": (N_("In {host}, send an empty frame before the data. A reply must repeat all frames of its request "
                         "up to and including that empty frame."),),
@@ -241,7 +244,7 @@ _FIXES = {
     "clock_fell": (N_("Keep one counter for the whole program, and never assign it a lower value."),),
     "clock_ignored": (N_("On receiving, set the counter to the maximum of its own value and the one received."),),
 }  # fmt: skip
-"""The first sentence for which a finding has all values is used."""
+"""The advice for each code, the most specific first. The first sentence whose placeholders all have a value is used."""
 
 
 def describe_finding(finding: Found) -> str:

@@ -1,10 +1,10 @@
-"""The time during which a role records heartbeats (journal.md).
+"""The time during which a role records heartbeats (docs/design/journal.md).
 
-Nine in ten messages of a quiet cluster are heartbeats. They are recorded only for a journal file, while a page is open,
-and for a while after a fault or a look at the messages.
+Nine in ten messages of a quiet cluster are heartbeats. So they are recorded only while somebody may need them: with
+`--journal`, while a page is open, and for a while after a fault or a command such as `/trace messages`.
 
-The roles do not begin and end at the same moment. A message that is recorded as sent, but not as received, would be
-drawn as lost. So each role records what it receives a little earlier and longer than what it sends.
+The roles get the command to record them at slightly different moments. A message that is recorded as sent, but not as
+received, would be drawn as lost. So each role records what it receives a little earlier and longer than what it sends.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ class HeartbeatWindow:
         self._now = now
         self._since = -math.inf
         self._until = math.inf if always else -math.inf
+        """Sent heartbeats are recorded from `_since` to `_until`, in monotonic seconds."""
 
     def extend(self, seconds: float) -> None:
         """Record heartbeats for at least this long."""

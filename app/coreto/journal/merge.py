@@ -24,7 +24,8 @@ _ClockOffsets = dict[tuple[int, int], float]
 def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
     """Return the events of all journals, ordered by the clock of the first journal.
 
-    If several journals contain the same run of a role, use the one with the most events of that run.
+    If several journals contain the same run of a role, use the one with the most events of that run. That happens with
+    a joined server, whose events are in its own journal and in that of `coreto up`.
     """
     if len(journals) == 1:
         return journals[0]
@@ -46,6 +47,7 @@ def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
 def _ahead_of_first(journals: Sequence[Sequence[Event]]) -> dict[int, float]:
     """Return how far each journal's clock is ahead of the first journal's clock. Omit journals that cannot be
     compared."""
+    # Two journals may have no message in common, so add up the offsets along a path from the first journal.
     pairwise_offsets = _pairwise_offsets(journals)
     offsets = {0: 0.0}
     to_visit = [0]

@@ -1,5 +1,8 @@
-"""Keeps the latest messages in memory, encoded in pages of many messages. As objects, they would take seven times as
-much memory."""
+"""Keeps the latest `Traffic` events (here called messages) in memory, for `EventRing`.
+
+As objects, they would take seven times as much memory. So they are kept encoded as MessagePack, in *pages* of many
+events, and decoded only when somebody asks for them.
+"""
 
 from __future__ import annotations
 
@@ -76,4 +79,5 @@ class MessageBuffer:
         return [message for page in self._pages for message in page.messages()]
 
     def _has_too_many(self) -> bool:
+        """Whether to drop the oldest page: the buffer is too large, or `limit` messages would remain without it."""
         return self._bytes > self._bytes_max or self._count - self._pages[0].count >= self._limit

@@ -1,7 +1,8 @@
 """Creates files with names that the user chose, and never overwrites an existing file.
 
-An earlier file of the same kind gets a number: `run.jsonl` becomes `run.1.jsonl`. If the earlier file is of another
-kind, the command fails.
+Journals, pictures and exports are written through this module. If the name is taken by an earlier file of the same
+*kind*, as its first bytes show, that file gets a number: `run.jsonl` becomes `run.1.jsonl`. If it is of another kind,
+the user has probably mistyped the name, so the command fails and leaves the file alone.
 """
 
 from __future__ import annotations
@@ -71,6 +72,7 @@ def write_new_parts(path: Path, parts: Iterable[str], notify: Notify, *, private
                     _refuse_another_kind(path, part.encode())
                 file.write(part.encode())
         if not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
+            # `open_new` renames an earlier file, and creates an empty one with the right permissions in its place.
             with unfinished.open("rb") as written:
                 open_new(path, written.read(KIND_BYTES), notify, private=private).close()
             if not private:

@@ -1,4 +1,8 @@
-"""Adds a unique id, the time, and the role's name and clocks to every event of one run."""
+"""Completes each event of a role, and passes it to a sink.
+
+A role creates an event with only its specific fields. Its `Recorder` adds a unique id, the time, and the role's name
+and clocks. The time comes from `MachineTime` or `InterpolatedTime`, which never go back, even if the wall clock does.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,8 @@ from coreto.journal.sink import Sink
 from coreto.journal.wall_clock import wall_time
 
 SLEPT_FROM = 0.1
-"""If the wall clock is this many seconds ahead of the monotonic clock, the computer has slept."""
+"""If the wall clock has gained this many seconds on the monotonic clock, the computer has slept or its time was set
+forward. The times of events then jump forward too."""
 INCARNATION_ID_BYTES = 3
 """Random bytes in the id of a run."""
 FINE_RESOLUTION = 0.001
@@ -24,7 +29,7 @@ FINE_RESOLUTION = 0.001
 
 
 class MachineTime:
-    """The time of this computer."""
+    """The Unix time of this computer, measured with the monotonic clock. It follows the wall clock only forward."""
 
     def __init__(self) -> None:
         self._wall = time.time() - time.monotonic()
@@ -42,13 +47,14 @@ class MachineTime:
 class InterpolatedTime:
     """The time of a computer whose clocks move in steps, as on Windows before Python 3.13.
 
-    Events are ordered by their times, and a whole election fits into one step. So the time between two steps comes from
-    the performance counter, which is always fine.
+    Events are ordered by their times, but a whole election fits into one step of 16 ms. So the time between two steps
+    comes from the performance counter, which always has a fine resolution.
     """
 
     def __init__(self) -> None:
         self._wall = -math.inf
-        """Unix time minus the counter. A stepped clock is never ahead, so the greatest difference is the truest."""
+        """Unix time minus the counter. Between two steps, the wall clock lags behind the true time. So the greatest
+        difference that was seen is the most exact."""
         self._lock = threading.Lock()
 
     def now(self) -> tuple[float, float]:
@@ -79,9 +85,12 @@ class Recorder:
         now: Callable[[], tuple[float, float]] | None = None,
         incarnation: str = "",
     ) -> None:
-        """`clock` converts a monotonic time to application time. If `detailed` is true, the role also records its
-        messages, but heartbeats only within `heartbeats`, if that is given. A simulator passes its own `now` (like
-        `MachineTime.now`), and the id of the run (`incarnation`)."""
+        """`clock` converts a monotonic time to the server's application clock. A simulator passes its own `now` (like
+        `MachineTime.now`), and the id of the run (`incarnation`).
+
+        `detailed` and `heartbeats` are only kept for the role, which reads them to decide whether to record its
+        messages, and its heartbeats among them. `note` records every event that it gets.
+        """
         self.detailed = detailed
         self.heartbeats = heartbeats or HeartbeatWindow(always=True)
         self._lane = lane
@@ -100,7 +109,7 @@ class Recorder:
         self._sink(
             msgspec.structs.replace(
                 event,
-                # The clock may have advanced since the event happened.
+                # Keep the event's own value if it has one: the Lamport clock may have advanced since.
                 clock=event.clock or self._lamport(),
                 lane=self._lane,
                 time=unix,

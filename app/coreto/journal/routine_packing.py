@@ -1,8 +1,9 @@
 """Packs consecutive routine messages into one line of a journal, without loss (docs/design/journal.md).
 
-Nine in ten events of a quiet cluster are heartbeats, and the questions and answers about clocks. Two of the same kind
-between the same roles differ only in five numbers. So a line has each different rest once, as a *shape*, and a column
-for each number with its differences, which are small and compress well.
+Nine in ten events of a quiet cluster are *routine*: heartbeats, and the messages of clock synchronization. Two such
+events of the same kind between the same roles differ only in five numbers. An event without those numbers is a *shape*.
+A line stores each different shape once, and a column for each of the five numbers. The columns hold the differences
+between successive events, which are small and compress well.
 
 The five numbers are `time`, `app` (the server's corrected clock), `clock` (its Lamport clock), `stamp` (the Lamport
 value in the message) and the end of `id`. The clocks 100, 102, 103 are stored as 100, 2, 1.
@@ -29,7 +30,7 @@ ROUTINE_KINDS = frozenset(
 """An append is routine only without entries, and an ack only if it confirms nothing new."""
 EVENTS_MIN = 3
 EVENTS_MAX = 2_000
-"""Events in one line."""
+"""Minimum and maximum events in one line. Fewer are written as ordinary lines."""
 BYTES_OF_EVENT_MIN = 2
 SHAPE_BYTES_MAX = 1_000
 UNPACKED_BYTES_MAX = 1_000_000
@@ -51,12 +52,16 @@ class Routine(msgspec.Struct, frozen=True, tag_field="event", tag="routine"):
 
 
 class _Columns(msgspec.Struct, array_like=True):
-    """Times are the bits of their floats. Each column after `shape` has the difference from the previous event; for
-    `ahead` and `number`, from the previous one of the same run of a role."""
+    """The content of a line. The lists after `shapes` have one number for each event.
+
+    `time`, `clock` and `stamp` hold the difference from the previous event. `ahead` and `number` hold the difference
+    from the previous event of the same run of a role. A time is the 64 bits of its float, read as an integer.
+    """
 
     shapes: list[Sent | Received]
-    """`id` and `message` lack their last numbers; `app` is 0 if there is one."""
+    """Their `id` and `message` lack the final number. Their `app` is 0.0 if the events have one, and otherwise None."""
     shape: list[int]
+    """The position of the event's shape in `shapes`."""
     time: list[int]
     clock: list[int]
     stamp: list[int]

@@ -1,4 +1,5 @@
-"""The interface for reporting events, and a buffer for the latest events."""
+"""`Sink`, the interface for reporting events, and `EventRing`, which keeps the latest events of a running cluster in
+memory for commands such as `/why`."""
 
 from __future__ import annotations
 
@@ -32,7 +33,7 @@ class EventRing:
         self._state_events: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
         self._traffic = MessageBuffer(traffic_max, traffic_bytes)
         self._lock = threading.Lock()
-        """Guards `_traffic`."""
+        """Guards `_traffic`. `_state_events` needs no lock, because appending to a deque and copying it are atomic."""
 
     def record(self, event: Event) -> None:
         """Add an event. State events and all other events have separate limits. If a limit is exceeded, drop the oldest

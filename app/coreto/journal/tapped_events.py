@@ -1,6 +1,8 @@
 """The events of a tapped system: one that Coreto knows only from its traffic (docs/en/captures.md).
 
-Its messages are ordinary `Sent` and `Received` events. The module `tapped_sentences` explains the codes.
+Its messages are ordinary `Sent` and `Received` events. The events here report what the tap has guessed from them. A
+`reason` is a code for why it guessed so (see `tapped_sentences`). `corrected` means that the user has replaced the
+guess, in `check.toml`.
 """
 
 from __future__ import annotations
@@ -49,9 +51,11 @@ class CoordinatorNamed(Event, frozen=True, kw_only=True, tag="coordinator_named"
 
 
 class Found(Event, frozen=True, kw_only=True, tag="found"):
-    """Reports something that stands out. It replaces an earlier event with the same `key`."""
+    """Reports a *finding*: a likely mistake in the tapped system, such as a request without a reply. It replaces an
+    earlier event with the same `key`."""
 
     finding: str
+    """A key of `finding_sentences.FINDINGS`."""
     key: str
     on: bool = True
     """False if later traffic has disproved the finding."""
@@ -72,4 +76,4 @@ class Found(Event, frozen=True, kw_only=True, tag="found"):
 def is_tapped(events: Iterable[Event]) -> bool:
     """Whether these are the events of a tapped system, and not of Coreto's own cluster."""
     first = next((event for event in events if isinstance(event, HostSeen | Message)), None)
-    return isinstance(first, HostSeen) or bool(first and first.pattern)
+    return isinstance(first, HostSeen) or bool(first and first.pattern)  # only tapped messages have a `pattern`

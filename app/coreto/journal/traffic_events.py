@@ -1,6 +1,6 @@
-"""The events for messages and applied log entries. Only a `detailed` recorder records them.
+"""The events for messages and applied log entries. They are numerous, so a role records them only if it is `detailed`.
 
-A frame with many requests is one event. The `Sent` and `Received` events of one message have the same `message` id.
+A message with many requests is one event. The `Sent` and `Received` events of one message have the same `message` id.
 
 A `Snapshot` here is a report about a server's log or timer, not a copy of its data.
 """
@@ -19,12 +19,14 @@ events."""
 
 
 class Item(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One of the requests or replies that a frame carries."""
+    """One of several requests or replies that an event stands for."""
 
     who: str
     """The client's connection in hexadecimal, or the broker's number for the request."""
     service: str = ""
+    """The service; in a server's reply to the broker, the outcome, such as `ok`."""
     stamp: int = 0
+    """The Lamport value in the request or reply."""
     index: int = 0
     """The log index in a reply."""
 
@@ -77,7 +79,7 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=
 
 
 class Sent(Message, frozen=True, kw_only=True, tag="sent"):
-    """Reports that a message was sent. Only a tapped system has the following fields."""
+    """Reports that a message was sent. The fields that this class adds are set only in a tapped system."""
 
     socket: str = ""
     """The type of the sender's ZeroMQ socket."""
@@ -122,7 +124,8 @@ class Applied(Traffic, frozen=True, kw_only=True, tag="applied"):
 
 
 class Snapshot(Traffic, frozen=True, kw_only=True):
-    """Base class of the events that describe a part of a server's state. The latest one of each kind holds."""
+    """Base class of the events that describe a part of a server's state. Each replaces the previous one with the same
+    `snapshot_subject`."""
 
     name: str
 
@@ -176,7 +179,8 @@ class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
 
 
 def snapshot_subject(event: Snapshot) -> tuple[str, type[Event], bool]:
-    """Return what a snapshot is about: it replaces an earlier one with the same subject."""
+    """Return what a snapshot is about: it replaces an earlier one with the same subject. A `LogChanged` without entries
+    is a subject of its own, because the entries of the earlier one still hold."""
     return event.name, type(event), isinstance(event, LogChanged) and bool(event.entries)
 
 

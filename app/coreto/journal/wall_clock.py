@@ -1,4 +1,9 @@
-"""Converts monotonic times to Unix times."""
+"""Converts monotonic times to Unix times.
+
+Callers compare the two clocks to notice that the computer has slept, or that its time was set. If the thread is
+interrupted between reading one clock and the other, that would look like such a jump. So the wall clock is read between
+two readings of the monotonic clock, and counts only if those are close together.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps every event of a run on disk, so that the user can decide later to save it."""
+"""Keeps every event of a tapped project in a temporary file, so that the user can decide later to save the run."""
 
 from __future__ import annotations
 
@@ -19,11 +19,13 @@ from coreto.journal.traffic_events import Traffic
 
 BLOCK_BYTES = 1 << 20
 TRAFFIC_MAX = 200_000
-"""Maximum events about messages and lines that `latest` returns; a browser can hold no more."""
+"""Maximum `Traffic` events (messages, and lines that containers printed) that `latest` returns; a browser can hold no
+more."""
 
 
 class Spool:
-    """A journal without a name, of which nothing is left after a crash. May be used from any thread."""
+    """The lines of a journal, without its header, in a file that the system deletes even after a crash. May be used
+    from any thread."""
 
     def __init__(self, bytes_max: int = FILE_BYTES_MAX) -> None:
         self._file: IO[bytes] = tempfile.TemporaryFile(prefix="coreto-")  # noqa: SIM115 -- closed in `close`
@@ -31,7 +33,8 @@ class Spool:
         self._size = 0
         self._lock = threading.Lock()
         self._last_line = b""
-        """The last line, once the spool or the disk is full."""
+        """A `JournalFull` event, once the spool or the disk is full. It is kept in memory, and later events are
+        dropped."""
 
     def record(self, event: Event) -> None:
         line = msgspec.json.encode(event) + b"\n"
@@ -56,7 +59,7 @@ class Spool:
             with self._lock:
                 self._file.seek(offset)
                 block = self._file.readlines(min(BLOCK_BYTES, size - offset))
-                self._file.seek(self._size)
+                self._file.seek(self._size)  # back to the end, where `record` writes
             if not block:
                 break
             offset += sum(map(len, block))

@@ -1,4 +1,11 @@
-"""Records the messages of the broker and the servers as events."""
+"""Records the messages of the broker and the servers as `Sent` and `Received` events (docs/design/journal.md).
+
+The driver of a role, real or simulated, calls a method here for each message that comes in (`from_…`) or goes out
+(`to_…`). Both ends compute the same message id (see `wire.message_ids`), by which a diagram draws the arrow between
+them. The id is empty if the other end records nothing, as clients do. A *stamp* is the Lamport value in a message.
+
+Heartbeats are left out, except during the recorder's `HeartbeatWindow`.
+"""
 
 from __future__ import annotations
 
@@ -63,8 +70,10 @@ class BrokerTraffic(_Traffic):
         self._name = name
         super().__init__("broker", recorder)
         self._links: dict[bytes, Ready] = {}
+        """The latest heartbeat on each connection, oldest first. Only heartbeats say which server is at its end."""
         self._requests: list[Item] = []
         self._replies: list[Item] = []
+        """The clients' requests and replies of this loop iteration. Each list becomes a single event."""
 
     def from_client(self, route: Route, raw: bytes) -> None:
         self._requests.append(_item(route, raw))
@@ -122,6 +131,7 @@ class ServerTraffic(_Traffic):
         """The names that servers have sent, by replica id."""
         self._latest_ack: dict[tuple[str, str], tuple[Epoch, int]] = {}
         """What the latest ack has confirmed, by the replica ids of its sender and its receiver."""
+        # Let the node report its applied entries too, and apply them without delay, since somebody may be watching.
         node.replica.reports.is_detailed = node.replica.reports.is_watched = True
 
     # Input; called after the node has handled the message.
@@ -145,6 +155,7 @@ class ServerTraffic(_Traffic):
         )
 
     def from_broker(self, message: BackendMessage) -> None:
+        # The message id begins with the id of the broker's run, which these two messages carry.
         match message:
             case Work(broker=broker) | RegisterSession(nonce=broker):
                 pass
@@ -243,6 +254,7 @@ class ServerTraffic(_Traffic):
         """Record a request to the reference."""
         if isinstance(request, Heartbeat | ListServers) and not self._heartbeats.records_sent:
             return
+        # The reference can compute the same id only if the request names its sender.
         message_id = other_message_id(self._identity.name, stamp) if getattr(request, "user", "") else ""
         self._sent("reference", str(request.__struct_config__.tag), message_id, stamp)
 
@@ -270,7 +282,8 @@ class ServerTraffic(_Traffic):
             self._published = 0
 
     def _is_heartbeat(self, message: PeerMessage, receiver: str) -> bool:
-        """Whether a message is an append without entries, or an ack that confirms nothing new."""
+        """Whether a message is an append without entries, or an ack that confirms nothing new. Remember each ack, to
+        compare it with the next."""
         if not isinstance(message, AppendAccepted):
             return isinstance(message, Append) and not message.batches
         link = (message.sender, receiver)
@@ -286,6 +299,8 @@ class ServerTraffic(_Traffic):
         return self._names.get(replica) or self._node.log.name_of(replica)
 
     def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **fields: Any) -> None:  # noqa: ANN401
+        # Record the Lamport clock right after the receipt: the node has advanced it since, for the messages that it
+        # sent in reply. With 0, the recorder fills in the current value.
         clock = 0 if fields.get("ignored") else self._node.lamport.value_at_last_receive
         super()._received(peer, kind, message, stamp, clock=clock, **fields)
 
