@@ -1,4 +1,8 @@
-"""Rewords the launcher's advice for a program, which has the arguments of `LocalCluster` and no command line."""
+"""Adapts error messages for users of `LocalCluster`.
+
+The launcher's messages advise command-line flags, such as `--data`. A Python program has no such flags, so they are
+replaced with the matching arguments of `LocalCluster`.
+"""
 
 from __future__ import annotations
 

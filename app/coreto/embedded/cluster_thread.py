@@ -1,7 +1,8 @@
-"""Starts and stops a cluster in a thread of its own, and runs each command in another.
+"""Runs the cluster of a `LocalCluster`: starts and stops it in a thread of its own, and runs each command in another.
 
-Python raises Ctrl-C only in the main thread. That one merely waits here, on queues that an interruption cannot leave
-locked. So the cluster is never left half started or half stopped.
+Python raises `KeyboardInterrupt` only in the main thread, but there at any instruction. So the caller's thread does
+none of the work: it puts a job into a queue, and waits for the result. Ctrl-C then ends only that wait, and the cluster
+is never left half started or half stopped.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ CLOSE_SECONDS = 60.0
 NOTICES_MAX = 10
 """Maximum notices of the cluster that the error of a failed start repeats."""
 PORT_BLOCK = 64
-"""Ports are claimed in blocks of this size. A cluster's ports lie in at most two."""
+"""Ports are reserved in blocks of this size, by a `claim` of the block's first port. A cluster needs at most two."""
 
 Result = TypeVar("Result")
 
@@ -64,12 +65,14 @@ class ClusterThread:
         self._base_port = base_port
         self._language = language()
         self.owner = OwnerSecret(secrets.token_bytes(SECRET_BYTES))
-        """Not the secret that the user's programs share, which would leave a file in their home."""
+        """A secret for this cluster alone. The one that the user's programs share would need a file in the user's
+        home."""
         self._pid = os.getpid()
         self._thread = ThreadGroup(self._fail)
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
-        """A finalizer may put into it, which only this kind of queue allows. Its `get` must have no timeout."""
-        """None stops the cluster."""
+        """The jobs for the cluster's thread; None stops the cluster. The garbage collector may call `request_stop` at
+        any moment, and only a `SimpleQueue` allows a `put` from there. Do not rely on a timeout of its `get`, which may
+        never expire in Python 3.11."""
         self._stop_token = CancelToken(_closed_error)
         self._failure: Exception | None = None
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
@@ -77,16 +80,17 @@ class ClusterThread:
     def start(self) -> Cluster:
         """Return the cluster once users can log in."""
         try:
-            # Jobs run only after the start, so this empty job waits for it.
             atexit.register(self.close)
             self._thread.start("cluster", self._run)
+            # Jobs run only after the start, so this empty job waits for it.
             return self.call(lambda cluster, _token: cluster)
         except BaseException:
             self.close()
             raise
 
     def call(self, work: Callable[[Cluster, CancelToken], Result]) -> Result:
-        """Run `work` in another thread, and wait for it. Its token is cancelled if nobody waits any longer."""
+        """Run `work` in another thread, and return its result or raise its error. Its token is cancelled if the caller
+        stops waiting, as after Ctrl-C."""
         self.check_running()
         token = new_cancel_token()
         outcomes: Queue[Result | Exception] = Queue()
@@ -155,7 +159,8 @@ class ClusterThread:
                 commands.start("command", partial(job.run, cluster), stop=job.token.cancel)
 
     def _start_in(self, folder: Path, stack: ExitStack, starts_left: int = STARTS_MAX) -> Cluster:
-        """Start the cluster, and leave its shutdown on `stack`. If a port that we chose is taken, try other ports."""
+        """Start the cluster; closing `stack` will stop it. If another program has taken a port that we chose, try
+        others."""
         base_port = self._base_port or _claim_free_ports(stack)
         description = ClusterDescription(
             addresses=Addresses("both", LOOPBACK, base_port),
@@ -194,7 +199,8 @@ def _temporary_folder(stack: ExitStack) -> Path:
 
 
 def _claim_free_ports(claims: ExitStack) -> int:
-    """Return a base port that no other `LocalCluster` takes, not even while one of our roles is down."""
+    """Return a free base port, and reserve its ports until `claims` is closed. Otherwise another `LocalCluster` could
+    take the ports of a killed role, which could then not be restarted."""
     for _attempt in range(ATTEMPTS):
         base = free_base_port(LOOPBACK)
         blocks = {(base + offset) // PORT_BLOCK * PORT_BLOCK for offset in OFFSETS}

@@ -23,7 +23,8 @@ from coreto.texts.user_text import bare
 
 
 class Command:
-    """Has a session of its own, like `coreto exec`. So no command depends on an earlier one."""
+    """One line, such as `kill s3`. It runs in a chat session of its own, like `coreto exec`, so it inherits no login or
+    channel from an earlier command."""
 
     def __init__(self, line: str, user: str, owner: OwnerSecret) -> None:
         self._line = "/" + bare(line).removeprefix("/")
@@ -31,6 +32,7 @@ class Command:
         self._owner = owner
 
     def run(self, cluster: Cluster, token: CancelToken) -> dict[str, Any]:
+        """Run the command, and return its result as JSON data. Raise `ClientError` if it fails."""
         control = ControlClient(cluster.folder.control)
         endpoints = cluster.endpoints()
         chat = NetworkChat(
@@ -38,7 +40,7 @@ class Command:
             proxy=endpoints.proxy,
             reference=endpoints.reference,
             key=control.key,
-            name=self._owner.new_routing_id,
+            name=self._owner.new_routing_id,  # with the owner's secret, the servers take us for the teacher
             directory=Directory.of_servers(endpoints.servers),
             is_command_line=False,
         )

@@ -1,8 +1,10 @@
 """Keeps a cluster's ports and the lock of its folder out of forked processes, such as those of `multiprocessing.Pool`.
 
-A fork copies every file descriptor, and a port or a lock is free only when all its copies are closed. So a killed role
-could not bind its port again, and its peers would not see its connections end. Therefore the child drops its copies
-right after the fork. It points each at the null device, because ZeroMQ and Python still regard the number as theirs.
+A fork copies every file descriptor, and a port or a lock is free only when all its copies are closed. While a child
+lives, a killed role could therefore not bind its port again, and its peers would not see its connections end.
+
+So the child gives up its copies right after the fork. It does not close them, but points each at the null device:
+ZeroMQ and Python still hold the numbers, and could later close another file that has got the same number.
 """
 
 from __future__ import annotations
@@ -36,11 +38,12 @@ def closed_in_children(ports: set[int], lock_file: Path | None = None) -> Iterat
     try:
         yield
     finally:
-        with suppress(ValueError):  # this is a forked process
+        with suppress(ValueError):  # in a forked process, `_drop_descriptors` has emptied the list
             _resources.remove(resources)
 
 
 def _drop_descriptors() -> None:
+    """Runs in the child, right after each fork."""
     if not _resources:
         return
     addresses: set[object] = set()

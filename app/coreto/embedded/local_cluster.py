@@ -1,4 +1,7 @@
-"""The public front of a cluster in the caller's process. Each name here is a promise, so it has few."""
+"""`LocalCluster`, the public class with which a Python program runs a cluster in its own process (docs/en/python.md).
+
+Every public name here must keep working in later releases, so the class is small. `ClusterThread` does the work.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,8 @@ class LocalCluster:
         check_python_is_unpatched()
         self._clients: weakref.WeakValueDictionary[int, Client] = weakref.WeakValueDictionary()
         self._thread = ClusterThread(servers, folder, base_port)
-        # The garbage collector may run in one of the cluster's own threads, so it must not wait for them.
+        # Stop the cluster when this object is collected. Only request the stop, without waiting: the garbage collector
+        # may run in one of the cluster's own threads.
         weakref.finalize(self, self._thread.request_stop).atexit = False
         cluster = self._thread.start()
         endpoints = cluster.endpoints()
@@ -59,7 +63,8 @@ class LocalCluster:
         return Client(self)
 
     def _adopt(self, client: Client) -> None:
-        """Close a new client together with this cluster, and keep the cluster running while the client exists."""
+        """Called by `Client(cluster)`. Close that client together with this cluster, and keep the cluster running while
+        the client exists."""
         self._thread.check_running()
         self._clients[id(client)] = client
         # The callback does nothing, but it refers to this cluster until the client is collected.
@@ -98,7 +103,7 @@ class LocalCluster:
 def _absolute_path(data: str | os.PathLike[str]) -> Path:
     try:
         return Path(data).expanduser().absolute()
-    except (TypeError, RuntimeError):  # the second: `~name` is nobody's home
+    except (TypeError, RuntimeError):  # `RuntimeError`: `~name` names an unknown user
         raise ArgumentError(_("`data` must be the path of a folder; it is {value}.", value=repr(data))) from None
 
 
