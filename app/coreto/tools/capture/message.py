@@ -1,4 +1,7 @@
-"""A host, and a message on its way from one host to the next."""
+"""The two records of a capture: a `Host` (a program), and a `WireMessage` on its way from one host to the next.
+
+Both are mutable. The other modules of `capture` fill in their fields as more of the traffic is seen.
+"""
 
 from __future__ import annotations
 
@@ -21,18 +24,23 @@ class Link(NamedTuple):
     peer: Host
     peer_socket: str
     is_inferred: bool = False
-    """Whether the handshake, which names the two types, came before the capture began."""
+    """Whether the two socket types are only guessed, because the handshake that names them came before the capture."""
 
 
 @dataclass(slots=True)
 class TurnCounts:
-    """DEALER and ROUTER owe each other nothing. They exchange requests and replies if nearly each message gets one."""
+    """Counts the messages that DEALERs send to one ROUTER port, and how many of them the ROUTER answers.
+
+    Unlike REQ and REP, these sockets may send in any order, so their types do not show whether a message is a request.
+    A DEALER's messages count as requests once most of them have been answered.
+    """
 
     dealer_messages: int = 0
     answered: int = 0
 
     def alternate(self, pending_count: int) -> bool:
-        """Whether at least three in four messages were answered. `pending_count` may still get their answer."""
+        """Whether at least three in four messages were answered. `pending_count` messages are left out of the count,
+        because their answers may still come."""
         return self.answered > 0 and self.answered * 4 >= (self.dealer_messages - pending_count) * 3
 
 
@@ -45,7 +53,8 @@ class Host:
     is_named: bool = False
     """Whether its name was given, and not made from its address or its messages."""
     is_socket: bool = False
-    """Whether it is a socket on a shared address, whose program is unknown."""
+    """Whether it stands for a single socket. If several programs share an IP address, as on loopback, each socket is a
+    host until it is known to which program it belongs."""
     addresses: tuple[str, ...] = ()
     """On a shared address: the address and port of each of its sockets."""
     role: str = "unknown"
@@ -55,15 +64,17 @@ class Host:
     """The name that it gives itself in its messages."""
     links: set[Link] = field(default_factory=set, repr=False)
     first_words: dict[Host, list[tuple[str, str]]] = field(default_factory=dict, repr=False)
-    """The keys and words in its first request to each host."""
+    """The fields that look like names in its first request to each host, as (key, value). They give its `alias`."""
     forwarded_pattern: str = ""
     """What most of its messages are, if it only passes them on: request (and replies) or publication."""
     is_worker: bool = False
     """Whether it gets requests that a broker passed on."""
     brokers: set[tuple[Host, int]] = field(default_factory=set, repr=False)
-    """The brokers, with their ports, from which it gets requests on a socket that could also ask."""
+    """The brokers, with their ports, whose ROUTER forwards requests to a socket of this host other than REP. Such a
+    socket, a DEALER for example, can also send READY or heartbeats, which must not be taken for requests."""
     turns: dict[int, TurnCounts] = field(default_factory=dict, repr=False)
-    """For each port at which it has a ROUTER: how the messages without an empty frame have alternated."""
+    """The counts for each port at which it has a ROUTER. They cover only messages without an empty frame, because that
+    frame already marks a request or a reply."""
     only_relays: bool = False
     """Whether it has sockets that subscribe and sockets that publish, and no others."""
     has_subscribed: bool = False
@@ -88,7 +99,8 @@ class Host:
     last_outage: tuple[float, float] = (0.0, 0.0)
     """When it last lost all its connections, and when it came back."""
     is_down: bool = False
-    """Whether its container has ended. Behind a cut, its connections still look open."""
+    """Whether its container has ended. `connections` does not always show that: if the host was cut off from the
+    network, no packet closes its connections, so they still look open."""
 
     def connected_until(self, now: float) -> float:
         return now if self.connections else self.ended
@@ -145,13 +157,13 @@ class WireMessage:
     leading: tuple[Payload, ...] = ()
     """The decoded frames between the envelope or the topic and the body."""
     dropped: str = ""
-    """Why the receiver's socket did not hand it to the program (`delivery`), or an empty string."""
+    """A code for why the receiver's socket dropped it (see the module `delivery`), or an empty string."""
     is_doubtful: bool = False
     """Whether the capture cannot tell if that socket accepted it."""
     is_reply_dropped: bool = False
     """For a request: whether its reply came, but the asker's socket dropped it for a wrong envelope."""
     reply_time: float = 0.0
-    """When the reply reached the receiver, if it has passed this request on."""
+    """For a request that its receiver, a broker, has passed on: when the reply came back to that broker."""
 
     @property
     def parts(self) -> tuple[Payload, ...]:

@@ -1,10 +1,12 @@
 """Rules about the Lamport clocks in a group's system.
 
-The check sees only the wire. Arrival is not processing, and threads race. So it compares *pairs* of messages of which
-the later certainly follows the earlier (see `causality`), and a rule counts as broken only if many pairs of one program
-break it. The check's own requests, known by their mark, have clock values far ahead, which shows who adopts them.
+The check sees only the network traffic. A message that has arrived may not have been read yet, and the threads of a
+program may overtake each other. So the rules compare *pairs* of messages of which the later certainly follows the
+earlier (see `causality`), and a rule counts as broken only if many pairs of one program break it. The check's own
+requests, known by their mark, have clock values far ahead, which shows which programs adopt them.
 
-In `needs`, P9 is the format of messages, and P21 is `has_clock`.
+The rules are P21 (`has_clock`), P22 (`increments_clock`) and P23 (`takes_maximum`). `needs` names the rule whose
+failure would explain a missing verdict; P9 is the one about the format of messages.
 """
 
 from __future__ import annotations
@@ -63,9 +65,11 @@ def has_clock(facts: Facts) -> Conclusion:
     )
     if conclusion.result != "wrong" and (unclear := messages_with_unclear_clock(facts)):
         conclusion = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
+        # `lamport/` is the row of the reading that names the clock's field. The teacher can correct that row.
         return conclusion._replace(rows=["lamport/"])
     if conclusion.result != "ok":
         return conclusion
+    # `has_field` has also accepted messages that only may have a clock. Count just the certain ones as evidence.
     certain_messages = [
         clocked_message
         for clocked_message in fully_decoded([*scope.demanded, *scope.ambiguous])
@@ -83,8 +87,11 @@ def has_clock(facts: Facts) -> Conclusion:
 
 
 def increments_clock(facts: Facts) -> Conclusion:
+    """Judge that each program adds to its clock before every message that it sends.
+
+    Look for four mistakes, and report the first that is found.
+    """
     # 1. A reply repeats the value of its request.
-    """Judge that each program adds to its clock before every message that it sends."""
     if echo := echoed_clock(facts):
         sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo.later.sender)
         return wrong(sentence, *echo)
@@ -126,8 +133,8 @@ def increments_clock(facts: Facts) -> Conclusion:
 
 
 def _rises_on_all_sockets(facts: Facts) -> Conclusion:
-    """Compare each message with the highest value that its author had sent before, on any socket. The order on the
-    wire need not be that of the code, so this accuses nobody:
+    """Compare each message with the highest value that its author had sent before, on any socket. Across sockets, the
+    order on the wire need not be that of the code, so the result is never `wrong`:
 
     post 8, reply 7; post 11, reply 10       each message got its own value, but they left in another order: differs
     reply 7, heartbeat 7; reply 9, heartbeat 9    a value is used again, or lags far behind: a question
@@ -135,6 +142,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
     scope = scope_of(facts, facts.clocked_messages)
     messages = [message for message in (*scope.demanded, *scope.ambiguous) if message.time <= facts.end]
     relays = relays_of(facts)
+    # Leave out the servers' copies and what a broker or a proxy sends: they may rightly repeat the original's value.
     passed_on = (message for message in messages if facts.purpose(message) == "copy" or message.sender in relays)
     copies = {message for message in passed_on if facts.clock_of(message) is not None}
     cases = paired_with_highest(facts, [message for message in messages if message not in copies])
@@ -146,6 +154,8 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
             + " "
             + _("Does it add 1 to the same counter before each of these messages?")
         )
+        # If the assignment clearly demands a clock in this message, this may be a mistake, so the teacher must look.
+        # Otherwise the assignment leaves it open.
         conclude = question if violations[0].later in scope.demanded else differs
         return conclude(sentence, *violations[0])
     if violations := _systematic_violations(facts, cases, falls, ORDER_SHARE):
@@ -162,7 +172,8 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
 
 
 def _may_be_overtaken(facts: Facts, pair: MessagePair) -> bool:
-    """Whether the second message has a value of its own, a little below that of the first."""
+    """Whether the later message's value is only a little lower than the earlier one's. Its thread may then have taken
+    the value first, and been overtaken before it sent the message."""
     return 0 < (facts.clock_of(pair.earlier) or 0) - (facts.clock_of(pair.later) or 0) < OVERTAKEN_MAX
 
 
@@ -199,7 +210,8 @@ def takes_maximum(facts: Facts) -> Conclusion:
     """Judge that a program that has received a higher clock value sends a still higher one afterwards."""
     cases = clock_jumps(facts)
     violations = _systematic_violations(facts, cases, [pair for pair in cases if not clock_rises(facts, pair)])
-    # Only the edition with fixed names demands a logical clock of the reference.
+    # Only the edition that fixes the names of fields demands a logical clock of the reference. In the others, a
+    # violation by the reference alone only `differs`.
     demanded = [pair for pair in violations if facts.has_fixed_names or pair.later.sender != facts.reference]
     if violations := demanded or violations:
         received, sent = violations[0]
@@ -266,6 +278,8 @@ def _systematic_violations(
         pairs_by_kind: dict[object, list[MessagePair]] = defaultdict(list)
         for pair in pairs:
             earlier, later = pair
+            # Group also by what came earlier. A program may adopt the clock of most messages, but never that of the
+            # reference's replies, or of publications. Among all its pairs, those may be too few to notice.
             follows_reference = earlier.author == facts.reference and later.author != facts.reference
             follows_publication = earlier.pattern == "publication"
             kind = later.sender, later.pattern, facts.purpose(later), follows_reference, follows_publication
