@@ -11,7 +11,7 @@ from pathlib import Path
 from coreto.net.sockets import make_context
 from scripts.measuring.flood import prepare
 from tests.faults.village import CrashableCluster, Roster, end_in_order_when_told
-from tests.support.plain import Context, Map
+from tests.support.plain import Context
 from tests.support.waiting import wait_until
 
 AGREE_SECONDS = 120.0
@@ -34,12 +34,6 @@ def a_village(servers: int, log: Sequence[str] = ()) -> Iterator[tuple[Crashable
             yield village, context
     finally:
         context.destroy(linger=0)
-
-
-def wait_agreed(village: Roster) -> Map:
-    """Wait until all servers have the same commit index under one coordinator; return the status of one."""
-    wait_until(lambda: agreed(village), "all servers at the same commit", AGREE_SECONDS)
-    return next(iter(village.statuses().values()))
 
 
 def agreed(village: Roster, within: int = 0) -> bool:

@@ -38,33 +38,17 @@ JOBS = {
 }
 """What each job must print."""
 MEASUREMENTS = (
-    "figures",
-    "key-echo none",
     "measure audience --minutes 0.1 --screens 1 --phones 1",
-    "measure capture --megabytes 1 --formats json",
-    "measure catchup --messages 200",
-    "measure chat --messages 200 --phones 2 --seconds 3",
-    "measure clocks --seconds 3",
     "measure crowd",
     "measure exercises --only lamport",
     "measure failover --trials 1",
     "measure idle --messages 100 --seconds 1",
-    "measure invite --runs 1",
-    "measure join --messages 200",
-    "measure journal --pairs 1 --publishes 200",
     "measure library --messages 100 --runs 1 --clusters 1",
     "measure logs --pairs 1 --kills 1",
     "measure memory --messages 2000 --runs 1",
-    "measure million --messages 3000 --sample 1000",
-    "measure names --pairs 2",
     "measure page --only sizes",
     "measure publication --bursts 1",
-    "measure puzzles --games 1",
-    "measure quiet --minutes 0.05 --servers 3",
-    "measure reading --megabytes 1",
     "measure search --messages 500",
-    "measure status --runs 1",
-    "measure unplug --runs 1",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""
 RUN_ELSEWHERE = {

@@ -29,8 +29,8 @@ from coreto.page.web.bundle import BUNDLED_FILES, bundle
 from coreto.page.web.static_files import loaded_by, text_of
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.interface.audience import crowd
-from scripts.measuring.interface.key_echo import terminal
 from scripts.measuring.steps import cpu_seconds
+from scripts.measuring.terminal import terminal
 from tests.support.browser import chromium
 from tests.support.cluster import Cluster
 from tests.support.pages import ShownCluster, shown_cluster

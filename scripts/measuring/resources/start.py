@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from scripts.measuring.interface.key_echo import terminal
+from scripts.measuring.terminal import terminal
 from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, environment
 
