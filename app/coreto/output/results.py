@@ -8,6 +8,9 @@ import msgspec
 
 from coreto.views.picture.text import TextLine
 
+ALL_WORDS = ("all", "tudo")
+"""Either word asks for the whole of an answer that a terminal shows in brief."""
+
 
 class Done(msgspec.Struct, frozen=True):
     """The result of a command that succeeded; `text` says what was done."""
@@ -37,6 +40,8 @@ class Rows(msgspec.Struct, frozen=True):
     footer: str = ""
     facts: dict[str, object] = {}
     """Named values that only programs get."""
+    brief: Rows | None = None
+    """What a person at a terminal sees in place of this table."""
 
     def without_hidden_columns(self) -> Rows:
         """Return the table without the columns that only programs get."""
@@ -123,3 +128,8 @@ class Leave(msgspec.Struct, frozen=True):
 
 
 Result = Done | Rows | Facts | Drawing | Messages | Sent | Leave
+
+
+def for_person(result: Result) -> Result:
+    """Return the form of a result that a person at a terminal sees. Pipes, JSON and the page get the whole result."""
+    return result.brief if isinstance(result, Rows) and result.brief is not None else result

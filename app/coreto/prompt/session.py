@@ -109,6 +109,8 @@ class ChatSession:
         self.notices = Notices()
         self.own_messages = OwnMessages()
         self.last_sent: ChatMessage | None = None
+        self.unconfirmed_text = ""
+        """The text of a message after `last_sent`, if the servers have refused it or have not replied."""
         self.plain_file: Path | None = None
         """A file that exists if the prompt should always start in line mode."""
         self.is_host = False

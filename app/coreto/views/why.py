@@ -219,11 +219,28 @@ def why_down(events: Sequence[Event], name: str, state: RunState, *, runs_here: 
 
 def history_of(events: Sequence[Event], name: str, *, is_running: bool, runs_here: bool) -> Chain:
     """Return the latest events about a role. Only its latest run explains why it is not running."""
-    chain = [event for event in without_past_faults(events, math.inf) if _happened_to(event, name, runs_here=runs_here)]
+    search = _search_for_coordinator(events, name) if is_running else []
+    chain = [
+        event
+        for event in without_past_faults(events, math.inf)
+        if event in search or _happened_to(event, name, runs_here=runs_here)
+    ]
     starts = [position for position, event in enumerate(chain) if isinstance(event, ev.RoleStarted)]
     if starts and not is_running:
         chain = chain[starts[-1] + 1 :]
     return chain[-_CHAIN_EVENTS_MAX:]
+
+
+def _search_for_coordinator(events: Sequence[Event], name: str) -> Chain:
+    """If a server has lost its coordinator and found none since, return its suspicion and its latest pre-vote."""
+    latest: dict[type[Event], Event] = {}
+    for event in events:
+        match event:
+            case ev.Suspected() | ev.PreVoteEnded() if event.name == name:
+                latest[type(event)] = event
+            case ev.RoleChanged() if event.name == name and (event.coordinator or event.state == "coordinator"):
+                latest.clear()
+    return list(latest.values())
 
 
 def introduce_history(chain: Chain, *, is_running: bool) -> str:

@@ -2,10 +2,12 @@
 
 import pytest
 
-from coreto.journal.events import Announced, PreVoteEnded, RoleChanged, RoleEnded, Sent
+from coreto.client.errors import RefusedError
+from coreto.journal.events import Announced, PreVoteEnded, RoleChanged, RoleEnded, Sent, Suspected
 from coreto.launcher.admin.requests import Events
 from coreto.output.json_data import data_of
-from coreto.output.results import Rows
+from coreto.output.render import render
+from coreto.output.results import Rows, for_person
 from coreto.prompt.commands.cluster import FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN, TRACE_DEFAULT
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
@@ -117,3 +119,49 @@ def test_why_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
     for line in ("/why coordinator", "/trace"):
         with pytest.raises(ChatError, match="cannot read the journal"):
             execute(session, line)
+
+
+@pytest.mark.parametrize("word", ["all", "tudo"])
+@pytest.mark.parametrize("question", ["", "coordinator", "down s1", "order 1", "last", '"oi"'])
+def test_last_line_offers_the_word_that_shows_a_person_what_a_pipe_gets(session, control, question, word):
+    control.happened = [
+        RoleEnded(role="cluster", name="s1", reason="crashed", time=1.0),
+        RoleChanged(role="server", name="s3", state="coordinator", reason="established", epoch=4, time=2.0),
+        Sent(role="server", lane="s3", peer="s2", kind="append", first=1, last=1, time=3.0),
+    ]
+    execute(session, "/login ana")
+    execute(session, "/publish geral oi")
+    result = execute(session, f"/why {question}")
+    assert render(for_person(result))[-1] == f"Every step: /why {question or 'coordinator'} all"
+    assert render(for_person(execute(session, f"/why {question} {word}"))) == render(result)
+
+
+def test_why_last_after_a_refused_message_does_not_explain_an_older_one(session, control, chat):
+    execute(session, "/login ana")
+    execute(session, "/join geral")
+    execute(session, "morning")
+    chat.failure = RefusedError("No majority.", "no_quorum")
+    with pytest.raises(RefusedError):
+        execute(session, "anybody")
+    chat.failure = None
+    with pytest.raises(ChatError, match="'anybody', has no ✓"):
+        execute(session, "/why last")
+    chat.publish("ana", "geral", "anybody")  # as a message whose reply was lost arrives
+    session.take_received()
+    execute(session, "/why last")
+    assert control.asked == [Events(100, index=chat.rooms["geral"][-1].index)]
+
+
+def test_server_that_cannot_find_its_coordinator_has_that_in_its_history_until_it_follows_one(session, control):
+    control.happened = [
+        Suspected(role="server", name="s1", suspect="s3", reason="silence", seconds=1.0, time=1.0),
+        *(PreVoteEnded(role="server", name="s1", round=n, outcome="denied", denied=("s2",), time=n) for n in (2, 3)),
+    ]
+    assert [what for _when, what in for_person(execute(session, "/why down s1")).rows] == [
+        "s1 suspects s3: no message from it for 1 s",
+        "s1 does not run: the coordinator is still heard at s2",
+    ]
+    control.happened.append(
+        RoleChanged(role="server", name="s1", state="follower", epoch=1, reason="", coordinator="s3")
+    )
+    assert execute(session, "/why down s1").rows == ()

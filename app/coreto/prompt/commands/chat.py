@@ -179,6 +179,7 @@ def _send(
     once.
     """
     session.own_messages.begin(topic, text)
+    session.unconfirmed_text = text
     try:
         reply = request()
     except ChatError:
@@ -207,6 +208,7 @@ def _send(
         private=reply.get("private") is True,
     )
     session.last_sent = chat_message
+    session.unconfirmed_text = ""
     session.active_users.record_message(session.user, chat_message.time)
     session.shown_messages.append(chat_message)
     is_subscribed = session.follows(topic, direct=direct)

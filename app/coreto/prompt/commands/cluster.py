@@ -7,7 +7,7 @@ prompt on another machine.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +25,8 @@ from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.net import cancellation
 from coreto.net.own_address import host_of
 from coreto.output.dates import MomentError, read_moment
-from coreto.output.results import Column, Done, Drawing, Facts, Rows
+from coreto.output.render import render
+from coreto.output.results import ALL_WORDS, Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
 from coreto.prompt.cluster.admin_results import announcement_result, election_table
 from coreto.prompt.cluster.coordinator_name import await_coordinator, no_coordinator_sentence
@@ -49,6 +50,7 @@ from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, comman
 from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
+from coreto.texts.user_text import excerpt
 from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
@@ -75,6 +77,8 @@ TRACE_DEFAULT = 20
 """Events that /trace shows without a number."""
 FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN = 8, 16
 """Maximum steps shown from the beginning and from the end of an explanation."""
+SCREEN_COLUMNS, SCREEN_ROWS = 79, 19
+"""The room for an answer in a terminal of 80 by 24, beside the command, a status of three rows, and the input line."""
 PORTUGUESE = {
     "coordenador": "coordinator",
     "fora": "down",
@@ -363,24 +367,43 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
     also="porque por-que",
 )
 def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
+    """Return all steps. A person sees only the main ones, unless the last word asks for all."""
+    question, _space, last_word = topic.rpartition(" ")
+    is_role_name = _topic_word(question) == "down"  # a server may be called `all`
+    is_in_quotes = topic[0] in QUOTES and not question.rstrip().endswith(tuple(QUOTES))
+    if comparable(last_word) in ALL_WORDS and not is_role_name and not is_in_quotes:
+        return _explanation(session, question.rstrip() or "coordinator")[0]
+    table, main_steps = _explanation(session, topic)
+    if not table.rows:
+        return table
     if topic[0] in QUOTES:
-        return _why_order(session.need_journal(), index_of(session, topic.strip(QUOTES)))
-    first_word, _space, rest = topic.partition(" ")
-    topic = PORTUGUESE.get(comparable(first_word), first_word.lower())
+        topic = f'"{topic.strip(QUOTES)}"'
+    return msgspec.structs.replace(table, brief=brief_table(table.title, main_steps, f"/why {topic}"))
+
+
+def _topic_word(word: str) -> str:
+    return PORTUGUESE.get(comparable(word), word.lower())
+
+
+def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Event, str]]]:
+    """Return the table of all steps, and the main steps."""
     journal = session.need_journal()
+    if topic[0] in QUOTES:
+        return _why_order(journal, index_of(session, topic.strip(QUOTES)))
+    first_word, _space, rest = topic.partition(" ")
+    topic = _topic_word(first_word)
     rest = rest.strip()
     from coreto.prompt.cluster.explanations import explain_coordinator, explain_role
     from coreto.views.why import why_clock
+    from coreto.views.why_briefly import election_briefly, steps_briefly
 
     if topic == "coordinator" and not rest:
         title, chain = explain_coordinator(session)
-        return _event_table(title, _without_middle([(event, describe_event(event)) for event in chain]))
-    if topic == "clock" and not rest:
-        title, chain = why_clock(journal.events())
-        return _event_table(title, ((event, describe_event(event)) for event in chain))
-    if topic == "down" and rest:
-        title, chain = explain_role(session, rest)
-        return _event_table(title, ((event, describe_event(event)) for event in chain))
+        steps = _without_middle([(event, describe_event(event)) for event in chain])
+        return _event_table(title, steps), election_briefly(chain)
+    if (topic == "clock" and not rest) or (topic == "down" and rest):
+        title, chain = explain_role(session, rest) if rest else why_clock(journal.events())
+        return _event_table(title, ((event, describe_event(event)) for event in chain)), steps_briefly(chain)
     if topic == "order" and rest.isascii() and rest.isdigit() and int(rest):
         return _why_order(journal, int(rest))
     if topic == "last" and not rest:
@@ -389,8 +412,9 @@ def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     raise UsageError(_("You can ask about {topics}. For example: /why coordinator", topics=topics))
 
 
-def _why_order(journal: JournalClient, index: int) -> Rows:
+def _why_order(journal: JournalClient, index: int) -> tuple[Rows, list[tuple[Event, str]]]:
     from coreto.views.why import why_order
+    from coreto.views.why_briefly import order_briefly
 
     title, steps = why_order(journal.events(index=index), index)
     if not steps:
@@ -399,7 +423,17 @@ def _why_order(journal: JournalClient, index: int) -> Rows:
             "start `coreto up` with --journal FILE."
         )
         title = f"{title} {hint}"
-    return _event_table(title, steps)
+    return _event_table(title, steps), order_briefly(steps)
+
+
+def brief_table(title: str, steps: Sequence[tuple[Event, str]], question: str) -> Rows:
+    """Return as many of the latest steps as fit on one screen, and how to ask for all."""
+    columns = Column("when", _("when")), Column("what", _("what happened"))
+    rows = tuple((_event_time(event.time), description) for event, description in steps)
+    table = Rows(title, columns, rows, _("Every step: {command} all", command=question))
+    while len(table.rows) > 1 and len(render(table, SCREEN_COLUMNS)) > SCREEN_ROWS:
+        table = msgspec.structs.replace(table, rows=table.rows[1:])
+    return table
 
 
 def index_of(session: ChatSession, text: str = "") -> int:
@@ -408,6 +442,8 @@ def index_of(session: ChatSession, text: str = "") -> int:
     If `text` is empty, return the log index of the latest message sent at this prompt.
     """
     if not text:
+        if session.unconfirmed_text:
+            return _index_of_late_message(session)
         if session.last_sent is None or not session.last_sent.index:
             raise ChatError(_("You have not sent anything from this prompt yet."))
         return session.last_sent.index
@@ -420,6 +456,21 @@ def index_of(session: ChatSession, text: str = "") -> int:
     if not indexes:
         raise ChatError(_("No message shown here contains '{text}'. To search older ones, type /search.", text=text))
     return indexes[-1]
+
+
+def _index_of_late_message(session: ChatSession) -> int:
+    """The latest message got no reply. Raise `ChatError`, unless it has arrived with its ✓ since."""
+    text = session.unconfirmed_text
+    previous_index = session.last_sent.index if session.last_sent else 0
+    for message in reversed(tuple(session.shown_messages)):
+        if (message.user, message.message) == (session.user, text) and message.index > previous_index:
+            return message.index
+    raise ChatError(
+        _(
+            "Your last message, '{text}', has no ✓: it was refused, or is not confirmed yet. To see why, type /status.",
+            text=excerpt(text),
+        )
+    )
 
 
 def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:

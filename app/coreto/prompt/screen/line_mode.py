@@ -25,7 +25,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import as_json, data_of, error_data, message_data
 from coreto.output.render import DateSeparator, paint, paint_burst, plain, render_error
-from coreto.output.results import Drawing, Facts, Leave, Result, Rows
+from coreto.output.results import Drawing, Facts, Leave, Result, Rows, for_person
 from coreto.output.tables import screen_reader_lines
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.execute import execute, unsent_warnings
@@ -179,6 +179,7 @@ class LineMode:
             write_lines(self._stderr, [_("An earlier line is not confirmed yet. The next command runs without it.")])
 
     def _show(self, result: Result) -> None:
+        result = for_person(result) if self._is_spoken else result
         with self._output_lock:
             if self._as_data:
                 lines = [as_json(data_of(result))]
