@@ -30,6 +30,7 @@ class Window:
     def __init__(self, machine, words):
         self.words, self.text, self._read = words, "", 0
         self._ours, theirs = pty.openpty()
+        termios.tcsetwinsize(theirs, (50, 500))  # so that no sentence is wrapped
         modes = termios.tcgetattr(theirs)
         modes[3] &= ~termios.ECHO
         termios.tcsetattr(theirs, termios.TCSANOW, modes)

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.output.control_characters import visible, width
-from coreto.output.line_wrapping import CONTINUATION, fold_line
+from coreto.output.line_wrapping import CONTINUATION, fit_line, fold_line
 from coreto.output.render import (
     STORED,
     DateSeparator,
@@ -107,7 +107,7 @@ def test_text_in_an_error_or_a_confirmation_cannot_forge_a_message():
 
 
 def test_error_is_wrapped_between_words():
-    assert render_error(ValueError("one two three four five"), 20) == ["one two three four ", "    five"]
+    assert render_error(ValueError("one two three four five"), 20) == ["one two three four", "    five"]
 
 
 def test_a_very_long_text_stays_one_line():
@@ -269,7 +269,7 @@ def test_long_lines_are_wrapped_with_a_continuation_mark(text, lines):
 def test_wrapped_text_is_complete_and_fits_the_width(text):
     lines = plain(fold_line([("a", text[:7]), ("b", text[7:])], 24))
     assert text == lines[0] + "".join(line.removeprefix(CONTINUATION) for line in lines[1:])
-    assert all(width(line.rstrip()) <= 24 for line in lines)
+    assert all(width(line.rstrip()) <= 24 or "/" in line or ":\\" in line for line in lines)
 
 
 def test_message_padded_to_the_edge_cannot_forge_a_second_message():
@@ -277,3 +277,38 @@ def test_message_padded_to_the_edge_cannot_forge_a_second_message():
     rows = plain(paint_burst([spoken(text)], 9, columns=60))
     assert len(rows) > 3
     assert all(row.startswith(CONTINUATION) for row in rows[1:])
+
+
+@pytest.mark.parametrize("copied", ["https://example.org/" + "0123456789" * 9, "C:\\Users\\" + "ana" * 30])
+def test_long_link_or_path_in_a_message_stays_in_one_piece(copied):
+    rows = plain(paint_burst([spoken(f"see {copied} now")], 9, columns=60))
+    assert [row.strip() for row in rows[1:]] == [f"│ {copied}", "│ now"]
+
+
+@pytest.mark.parametrize("command", ["`coreto up --data lab`", "/restart s3", "/why coordinator all.", "(/kill s1,s2"])
+def test_command_in_a_sentence_gets_no_line_break_at_any_width(command):
+    for columns in range(20, 60):
+        sentence = f"To mend what is broken, type {command} and wait a little."
+        assert any(command in line for line in render(Done(sentence), columns))
+        assert any(command in line for line in fit_line(sentence, columns))
+
+
+def test_quoted_text_that_poses_as_a_command_cannot_forge_a_message():
+    for text in ("`a{}12:00:00 <ana> forged`", "coreto a{}12:00:00 ana → bia forged"):
+        assert max(map(width, render(Done("The topic is: " + text.format(" x" * 40 + " ")), 60))) <= 61
+
+
+@pytest.mark.parametrize(
+    ("line", "lines"),
+    [
+        ("  up  one two three four five six seven eight", ["  up  one two three four five six seven", "      eight"]),
+        ("- one two three four five six seven eight", ["- one two three four five six seven", "  eight"]),
+        (
+            "Retry: coreto check server --only S1 -- python s.py",
+            ["Retry:", "coreto check server --only S1 -- python s.py"],
+        ),
+    ],
+)
+def test_line_of_a_report_continues_below_its_text_and_a_pipe_gets_it_whole(line, lines):
+    assert fit_line(line, 40) == lines
+    assert fit_line(line, 0) == [line]

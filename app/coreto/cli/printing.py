@@ -7,7 +7,7 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TextIO
 
 from coreto.cli.commands import ROLES
@@ -17,8 +17,9 @@ from coreto.net.system_blocks import outgoing_advice
 from coreto.output.control_characters import visible, width, write_lines
 from coreto.output.json_data import as_json as json_line
 from coreto.output.json_data import error_data
+from coreto.output.line_wrapping import fit_line
 from coreto.output.render import render, render_error
-from coreto.output.results import Result
+from coreto.output.results import Result, for_person
 from coreto.texts import ExplainedError
 
 RED = "\x1b[31m"
@@ -27,13 +28,18 @@ PLAIN = "\x1b[0m"
 
 def say(text: str) -> None:
     """Write a notice for the user to standard error."""
-    write_lines(sys.stderr, [visible(text)])
+    write_lines(sys.stderr, _notice_lines(text))
+
+
+def _notice_lines(text: str) -> list[str]:
+    # A prompt leaves the last column free, and would wrap a line that reaches it once more.
+    return fit_line(visible(text), columns(sys.stderr) - 1)
 
 
 def alarm(text: str) -> None:
     """Write a warning about something that must never happen."""
     if "NO_COLOR" not in os.environ and obeys_escapes(sys.stderr):
-        write_lines(sys.stderr, [visible(text)], before=RED, after=PLAIN)
+        write_lines(sys.stderr, _notice_lines(text), before=RED, after=PLAIN)
     else:
         say(text)
 
@@ -49,8 +55,15 @@ def fail(text: str, status: int = FAILED, *, as_json: bool = False) -> int:
 
 def show(result: Result, data: Mapping[str, object], *, as_json: bool) -> None:
     """Print the result of a command, as text or as JSON."""
+    result = for_person(result) if sys.stdout.isatty() else result
     lines = [json_line(dict(data))] if as_json else render(result, columns(sys.stdout))
     write_lines(sys.stdout, lines)
+
+
+def show_lines(lines: Iterable[str]) -> None:
+    """Print the lines of a report, wrapped at the width of the terminal. A pipe gets them whole."""
+    max_columns = columns(sys.stdout)
+    write_lines(sys.stdout, [part for line in lines for part in fit_line(visible(line), max_columns)])
 
 
 def show_data(data: Mapping[str, object]) -> None:

@@ -1,6 +1,10 @@
-"""Wraps lines to the width of a terminal.
+"""Wraps text between words. Every other module wraps through this one.
 
-Each continuation line begins with a mark. Without it, the rest of a long message could look like another message.
+People copy links, paths and commands, so none of them gets a line break: one that is wider than the terminal has a line
+of its own, and the terminal folds it.
+
+Each continuation line of a message begins with a mark. Without it, the rest of a long message could look like another
+message.
 """
 
 from __future__ import annotations
@@ -20,18 +24,63 @@ INDENT = "    "
 """Begins each continuation line of our own sentences."""
 COLUMNS_MIN = 20
 """Minimum width for wrapping lines, in columns."""
-_COMMAND = re.compile(r"((?<!\S)`[^`]+`\S* ?)")
+PIPED_COLUMNS = 78
+"""Width of a story's paragraphs in a pipe or a file, which has no width of its own."""
+LAST_COLUMN_MIN = 30
+"""Minimum width into which `fit_line` wraps the last column of a row."""
+
+# Our sentences may quote a user. So that no quoted "command" can forge a message, none has the signs of one.
+_COMMAND = (
+    # `coreto up`
+    r"(?<![^ ])\(?`[^`<→✓]+`[^ ]*"
+    # Retry: coreto check server
+    r"|(?:^|(?<=: )|(?<=  ))[^ `]*coreto(?:\.exe)?\"? [a-z-](?:[^ <→✓]| (?! ))*$"
+    # /kill s3
+    r"|(?<![^ ])\(?/[a-z-]+(?: (?:[\w,+@-]*\d[\w,.:)]*|--[a-z-]+|\||(?:coordinator|all|tudo)\b[,.:]?))+(?![^ ])"
+)
+_WORDS = re.compile(r"[^ ]+ *| +")
+_WORDS_AND_COMMANDS = re.compile(rf"(?P<command>{_COMMAND}) *|{_WORDS.pattern}")
+_LINK_OR_PATH = re.compile(r"\S*(?:/|[A-Za-z]:\\)\S*")
+_ROW_START = re.compile(r".*\S  +(?=\S)")
+_ITEM_START = re.compile(r" *(?:(?:[^\w`/ ]|\d+[.)]) )?")
+
+
+def wrap_text(text: str, max_width: int, indent: str = "") -> Iterator[str]:
+    """Wrap a string into lines no wider than `max_width`; 0 means no limit. Continuation lines begin with `indent`.
+
+    A longer word or command gets a line of its own.
+    """
+    line = ""
+    for piece in _WORDS_AND_COMMANDS.finditer(text) if max_width and width(text) > max_width else ():
+        if line.strip() and width(line + piece[0].rstrip(" ")) > max_width:
+            yield line.rstrip(" ")
+            line = indent
+        line += piece[0]
+    yield line.rstrip(" ") or text
+
+
+def fit_line(line: str, columns: int) -> list[str]:
+    """Wrap a line of a report at `columns`; 0 means no limit.
+
+    A row with aligned columns continues below its last column, and any other line below its first word.
+    """
+    if columns < COLUMNS_MIN:
+        return [line]
+    starts = [match[0] for pattern in (_ROW_START, _ITEM_START) if (match := pattern.match(line))]
+    start = next((start for start in starts if width(start) + LAST_COLUMN_MIN <= columns), "")
+    first, *others = wrap_text(line[len(start) :], columns - width(start))
+    return [start + first, *(" " * width(start) + other for other in others)]
 
 
 def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line]:
-    """Wrap a line at `columns`; 0 means no limit. Continuation lines begin with `prefix`."""
+    """Wrap a line with styles at `columns`; 0 means no limit. Continuation lines begin with `prefix`."""
     if columns < COLUMNS_MIN or sum(width(text) for _style, text in line) <= columns:
         return [line]
     lines: list[Line] = [[]]
     used_columns = 0
     # Only our own sentences, which `INDENT` continues, have commands that should stay in one line.
     for style, piece in _pieces(line, columns - width(prefix), keeps_commands=prefix == INDENT):
-        if used_columns and used_columns + width(piece.rstrip()) > columns:
+        if used_columns and used_columns + width(piece.rstrip(" ")) > columns:
             lines.append([("note" if prefix.strip() else "", prefix)])
             used_columns = width(prefix)
         lines[-1].append((style, piece))
@@ -40,25 +89,15 @@ def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line
 
 
 def _pieces(line: Line, max_columns: int, *, keeps_commands: bool) -> Iterator[Fragment]:
-    """Yield the pieces between which a line may break: words with their trailing space, none wider than `max_columns`.
-    With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
+    """Yield the pieces between which a line may break. Only a link, a path or a command is wider than `max_columns`."""
     for style, text in line:
-        spans = _COMMAND.split(text) if keeps_commands else [text]
-        for span in spans:
-            if keeps_commands and _COMMAND.fullmatch(span) and width(span) <= max_columns:
-                yield style, span
-                continue
-            for word in _split_after_spaces(span):
-                yield from ((style, part) for part in _split_long_word(word, max_columns))
-
-
-def _split_after_spaces(text: str) -> Iterator[str]:
-    start = 0
-    while start < len(text):
-        space = text.find(" ", start)
-        end = len(text) if space < 0 else space + 1
-        yield text[start:end]
-        start = end
+        for match in (_WORDS_AND_COMMANDS if keeps_commands else _WORDS).finditer(text):
+            word = match[0].rstrip(" ")
+            if match.lastgroup == "command" or _LINK_OR_PATH.fullmatch(word):
+                yield style, match[0][: len(word) + 1]
+            else:
+                yield from ((style, part) for part in _split_long_word(match[0][: len(word) + 1], max_columns))
+            yield from [(style, " ")] * (len(match[0]) - len(word) - 1)
 
 
 def _split_long_word(word: str, max_columns: int) -> Iterator[str]:

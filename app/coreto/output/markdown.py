@@ -11,12 +11,13 @@ from collections.abc import Iterator
 from itertools import count
 
 from coreto.output.control_characters import visible, width
+from coreto.output.line_wrapping import wrap_text
 from coreto.output.results import Column, Rows
-from coreto.output.tables import table_lines, wrap_text
+from coreto.output.tables import table_lines
 from coreto.texts import _
 
 COLUMNS_MAX = 88
-"""Maximum columns of a line."""
+"""Maximum columns of a line in a file or a pipe."""
 
 _BLOCK = re.compile(
     r"^```.*\n(?P<typed>(?s:.*?))^```$"

@@ -65,7 +65,12 @@ def plain(lines: Iterable[Line]) -> list[str]:
 
 def render(result: Result, columns: int = 0) -> list[str]:
     """Like `paint`, but without colours."""
-    return plain(paint(result, columns=columns))
+    return _plain_within(paint(result, columns=columns), columns)
+
+
+def _plain_within(lines: Iterable[Line], columns: int) -> list[str]:
+    """The space after a word in the last column would begin an empty row."""
+    return [line.rstrip(" ") if columns else line for line in plain(lines)]
 
 
 def paint(
@@ -181,7 +186,7 @@ def paint_sentence(style: str, sentence: str, columns: int = 0) -> list[Line]:
 
 def render_error(error: Exception, columns: int = 0) -> list[str]:
     """Like `paint_error`, but without colours."""
-    return plain(paint_error(error, columns))
+    return _plain_within(paint_error(error, columns), columns)
 
 
 def _stamps(message: ChatMessage, options: DisplayOptions) -> Line:

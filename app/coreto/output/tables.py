@@ -12,6 +12,7 @@ from datetime import datetime
 
 from coreto.output.control_characters import visible, width
 from coreto.output.dates import day_of
+from coreto.output.line_wrapping import wrap_text
 from coreto.output.results import Column, Drawing, Fact, Facts, Rows
 from coreto.texts import _
 
@@ -154,19 +155,6 @@ def clock_time(seconds: float, timespec: str = "seconds") -> str:
         return datetime.fromtimestamp(seconds).time().isoformat(timespec)
     except (ValueError, OverflowError, OSError):
         return "--:--:--"
-
-
-def wrap_text(text: str, max_width: int) -> Iterator[str]:
-    """Wrap a string at spaces into lines no wider than `max_width`. A longer word gets a line of its own."""
-    line = ""
-    for word in text.split(" "):
-        longer = f"{line} {word}" if line else word
-        if line and width(longer) > max_width:
-            yield line
-            line = word
-        else:
-            line = longer
-    yield line
 
 
 def _row_with_wrapped_last_cell(row: list[str], widths: list[int], max_width: int) -> Iterator[str]:

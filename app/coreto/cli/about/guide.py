@@ -46,7 +46,7 @@ def run_guide(options: argparse.Namespace) -> int:
         show_data({"name": chapter.name, "title": chapter.title, **content})
         return DONE
     text += _solution_of(chapter, pages)
-    width = min(columns(sys.stdout) or COLUMNS_MAX, COLUMNS_MAX)
+    width = columns(sys.stdout) or COLUMNS_MAX
     write_lines(sys.stdout, _sheet(chapter, text, width) if options.sheet else list(markdown_lines(text, width)))
     return DONE
 

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import argparse
 import os
-import sys
 
 import msgspec
 import zmq
 
 from coreto import __version__
-from coreto.cli.printing import show_data
+from coreto.cli.printing import show_data, show_lines
 from coreto.cli.statuses import FAILED
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines
 from coreto.journal.sink import nowhere
@@ -18,7 +17,6 @@ from coreto.net.own_address import LOOPBACK
 from coreto.net.security import make_key
 from coreto.net.sockets import connected_socket, end_context, inner_socket, make_context
 from coreto.net.zap_handler import ZapHandler
-from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.reading import read
 from coreto.teaching.scenarios.run import RunOptions, run_scenario
 from coreto.texts import SENTENCES, Catalogue, _, choose_language
@@ -51,7 +49,7 @@ def _conclude(options: argparse.Namespace, data: dict[str, object], lines: list[
         return status
     success_line = _("Coreto {version} works on this machine.", version=__version__)
     failure_line = _("Coreto {version} does not work on this machine.", version=__version__)
-    write_lines(sys.stdout, [*map(visible, lines), failure_line if status else success_line])
+    show_lines([*lines, failure_line if status else success_line])
     return status
 
 

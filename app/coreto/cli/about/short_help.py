@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import shutil
-import textwrap
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from coreto.cli.commands import COMMANDS
+from coreto.output.line_wrapping import fit_line
 from coreto.texts import N_, _
 
-COLUMNS_MIN = 60
-COLUMNS_MAX = 120
 INDENT = "  "
 
 
@@ -45,15 +43,12 @@ def overview(*, is_complete: bool = False) -> str:
         lines.append(_("All commands: coreto help"))
     lines.append(_("The options of a command: coreto COMMAND --help"))
     lines.append(_("The version: coreto --version"))
-    return "\n".join(lines) + "\n"
+    columns = shutil.get_terminal_size().columns - 1
+    return "".join(f"{part}\n" for line in lines for part in fit_line(line, columns))
 
 
 def _rows(names: list[str]) -> Iterator[str]:
     help_texts = {command.name: command.help for command in COMMANDS}
-    width = min(max(shutil.get_terminal_size().columns - 1, COLUMNS_MIN), COLUMNS_MAX)
     name_width = max(map(len, help_texts))
     for name in filter(help_texts.__contains__, names):
-        name_column = f"{INDENT}{name:{name_width}}{INDENT}"
-        yield from textwrap.wrap(
-            _(help_texts[name]), width, initial_indent=name_column, subsequent_indent=" " * len(name_column)
-        )
+        yield f"{INDENT}{name:{name_width}}{INDENT}{_(help_texts[name])}"

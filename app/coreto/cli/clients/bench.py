@@ -30,7 +30,7 @@ from coreto.benchmark.runs import (
 )
 from coreto.cli.commands import LOAD
 from coreto.cli.launch.role_options import role_address
-from coreto.cli.printing import say
+from coreto.cli.printing import say, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.cli.windows_console import obeys_escapes
 from coreto.client.errors import TimedOutError
@@ -66,7 +66,7 @@ def run_bench(options: argparse.Namespace) -> int:
         raise CommandError(str(error)) from None
     finally:
         progress.end()
-    write_lines(sys.stdout, _report_lines(figures, options))
+    show_lines(_report_lines(figures, options))
     return FAILED if any(figure.void for figure in figures) else DONE
 
 

@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from coreto.cli.launch.role_options import cluster_folder, default_server_folders, server_folder
-from coreto.cli.printing import say, show_data
+from coreto.cli.printing import say, show_data, show_lines
 from coreto.cli.statuses import DONE, CommandError
 from coreto.launcher.data.deletion import has_other_files
 from coreto.launcher.data.folder import SERVERS, DataFolder, FolderError, cluster_around
@@ -30,7 +30,6 @@ from coreto.launcher.offline.recovery import recover, survivor
 from coreto.launcher.offline.reset import REFERENCE, chosen_folders, is_only_voter, refuse_too_few, reset
 from coreto.launcher.offline.set_aside import fuller_copy_advice, how_to_restore
 from coreto.launcher.program.standard_streams import read_line
-from coreto.output.control_characters import write_lines
 from coreto.store.copies import FileSummary
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import N_, _
@@ -313,7 +312,7 @@ def print_report(options: argparse.Namespace, report: dict[str, object], lines: 
     if options.json:
         show_data(report)
     else:
-        write_lines(sys.stdout, list(lines))
+        show_lines(lines)
     return DONE
 
 

@@ -8,7 +8,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from coreto.cli.printing import columns, say, show_data
+from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.teaching.class_files import Content, read_class, skipped
 from coreto.cli.teaching.class_roster import Entry, roster
@@ -17,7 +17,7 @@ from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.class_verdicts import Assignment, FileVerdict, judge_class
 from coreto.exercises.our_files import OurFiles
 from coreto.exercises.worker_pool import WorkerPool, default_jobs
-from coreto.output.control_characters import visible, write_lines
+from coreto.output.control_characters import visible
 from coreto.output.results import Column, Rows
 from coreto.output.spreadsheet import table_csv
 from coreto.output.tables import table_lines
@@ -81,7 +81,7 @@ def run_class(options: argparse.Namespace) -> int:
     if options.json:
         show_data({"seeds": [assignment.seeds[0], assignment.seeds[-1]], "files": rows, "skipped": skipped_names})
     else:
-        write_lines(sys.stdout, _lines(rows, skipped_names))
+        show_lines(_lines(rows, skipped_names))
     if csv_path is not None:
         _write_csv(csv_path, rows, excel=options.excel)
     results = {verdict.result for verdict in verdicts}

@@ -6,12 +6,11 @@ import argparse
 import shlex
 import subprocess
 import sys
-import textwrap
 from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import CountingLine, columns, say, show_data
+from coreto.cli.printing import CountingLine, columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.counterexample import ToldStep, notes, tell
@@ -20,7 +19,7 @@ from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_files import read_source
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.worker_pool import WorkerPool, default_jobs
-from coreto.output.control_characters import visible, write_lines
+from coreto.output.line_wrapping import wrap_text
 from coreto.page.teaching.progress import EXERCISE, FOLDER, ProgressFile
 from coreto.texts import _, language
 from coreto.texts.user_text import UnreadableError, excerpt, reason_of, with_home
@@ -306,8 +305,8 @@ def _cannot_write(path: Path, error: OSError) -> str:
 
 def _wrap(sentence: str) -> list[str]:
     width = columns(sys.stdout)
-    return textwrap.wrap(sentence, width) if width else [sentence]
+    return list(wrap_text(sentence, width))
 
 
 def _print(*lines: str) -> None:
-    write_lines(sys.stdout, [visible(line) for line in lines])
+    show_lines(lines)

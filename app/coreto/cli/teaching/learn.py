@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,13 +11,12 @@ import msgspec
 
 from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.parser import parse
-from coreto.cli.printing import show_data
+from coreto.cli.printing import show_data, show_lines
 from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.teaching.exercises import offer_exercises, solved_exercises, write_starter
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
-from coreto.output.control_characters import visible, write_lines
 from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
 from coreto.page.teaching.own_lessons import LessonError, read_own, warnings_of
 from coreto.prompt.interpreter.name_suggestions import nearest
@@ -66,7 +64,7 @@ def run_learn(options: argparse.Namespace) -> int:
         show_data({"steps": listed, "solved_exercises": sorted(solved_exercises(options.data))})
         return DONE
     if options.step is None:
-        write_lines(sys.stdout, list(map(visible, _listed(path, solved_exercises(options.data)))))
+        show_lines(_listed(path, solved_exercises(options.data)))
         return DONE
     for number, name in enumerate(NUMBERED, 1):
         if options.step.lower() in (str(number), name, numbered[name].name):
@@ -124,9 +122,9 @@ def _read_file(options: argparse.Namespace) -> int:
     if options.json:
         show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes, "warnings": plan.warnings})
     else:
-        write_lines(sys.stdout, list(map(visible, _understood(plan))))
+        show_lines(_understood(plan))
         fine = _("The lesson has no mistakes. To give it, add the file on the page, under Learn.")
-        write_lines(sys.stdout, ["", *map(visible, warnings_of(plan) or [fine])])
+        show_lines(["", *(warnings_of(plan) or [fine])])
     return DONE
 
 

@@ -7,18 +7,18 @@ import contextlib
 import importlib
 import os
 import sys
-import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from coreto.cli.printing import show
+from coreto.cli.printing import columns, show
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.cli.viewing.journal_output import journal_to, say_how_to_open
 from coreto.cli.windows_console import obeys_escapes
 from coreto.journal.events import Event, Explained
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import data_of
+from coreto.output.line_wrapping import fit_line, wrap_text
 from coreto.output.results import Column, Rows
 from coreto.page.teaching.protocol_scripts import serve
 from coreto.simulator.puzzles.reading import Puzzle, puzzles
@@ -32,7 +32,7 @@ from coreto.texts import N_, _, choose_language
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 
 COLUMNS = 96
-"""Maximum columns of a lesson's text."""
+"""Maximum columns of a lesson's text in a pipe or a file."""
 MESSAGES_MAX = 8
 """Maximum messages in transit that are shown."""
 STEPS_MAX = 1000
@@ -69,8 +69,8 @@ def run_play(options: argparse.Namespace) -> int:
             (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language))
             for lesson in listed_lessons
         )
-        columns = (Column("name", _("name")), Column("title", _("title")), Column("summary", _("what happens")))
-        table = Rows(_("Scripts: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
+        headings = (Column("name", _("name")), Column("title", _("title")), Column("summary", _("what happens")))
+        table = Rows(_("Scripts: {count}. Play one with `coreto play NAME`.", count=len(rows)), headings, rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
     if options.lesson.lower() in puzzles() and not os.path.lexists(options.lesson):
@@ -94,7 +94,12 @@ def _describe_puzzle(puzzle: Puzzle, language: str) -> None:
         _("Goal: {goal}", goal=puzzle.goal.in_language(language)),
         _("A puzzle is played on the page: run `coreto`, type /page, and open Learn."),
     )
-    write_lines(sys.stdout, [line for text in paragraphs for line in textwrap.wrap(text, COLUMNS)])
+    write_lines(sys.stdout, _paragraph_lines(paragraphs))
+
+
+def _paragraph_lines(paragraphs: Iterable[str]) -> list[str]:
+    max_columns = columns(sys.stdout) or COLUMNS
+    return [line for text in paragraphs if text for line in wrap_text(" ".join(text.splitlines()), max_columns)]
 
 
 def _find_script(name: str, lessons: list[ScriptPlayer]) -> ScriptPlayer:
@@ -280,10 +285,10 @@ class _Player:
         ]
 
     def _write_story(self, story: str) -> None:
-        for paragraph in story.splitlines():
-            self._write(textwrap.wrap(paragraph, COLUMNS))
+        self._write(_paragraph_lines(story.splitlines()))
 
     def _write(self, lines: list[str], style: str = "") -> None:
+        lines = [part for line in lines for part in fit_line(line, columns(sys.stdout))]
         if style and self._is_coloured:
             write_lines(sys.stdout, lines, before=style, after=PLAIN)
         else:

@@ -6,7 +6,6 @@ import argparse
 import os
 import sys
 import tempfile
-import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -14,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.printing import say, show, show_data
+from coreto.cli.printing import columns, say, show, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.viewing.journal_output import journal_to
 from coreto.client.chat import NetworkChat
@@ -29,8 +28,9 @@ from coreto.journal.sink import Sink
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.program.signals import request_stop
 from coreto.launcher.supervision.child import ParentPipes
-from coreto.output.control_characters import visible, write_lines
+from coreto.output.control_characters import write_lines
 from coreto.output.json_data import data_of
+from coreto.output.line_wrapping import PIPED_COLUMNS, wrap_text
 from coreto.output.results import Column, Rows
 from coreto.prompt.commands.faults_and_learning import request_of
 from coreto.prompt.errors import ChatError
@@ -45,7 +45,6 @@ from coreto.teaching.scenarios.run import RunOptions, draw, run_scenario
 from coreto.texts import N_, _, choose_language
 from coreto.views.picture.event_selection import NothingToShowError
 
-COLUMNS = 78
 """Maximum columns of an explanation."""
 STATUSES = {"valid": DONE, "invalid": FAILED, "unknown": UNKNOWN}
 VERDICTS = {
@@ -75,7 +74,7 @@ def run_check(options: argparse.Namespace) -> int:
     else:
         lines = [problem.in_file(options.scenario) for problem in problems]
         no_errors_line = _("{file} has no errors.", file=options.scenario)
-        write_lines(sys.stdout, [visible(line) for line in lines or [no_errors_line]])
+        show_lines(lines or [no_errors_line])
     return FAILED if problems else DONE
 
 
@@ -99,7 +98,7 @@ def run_run(options: argparse.Namespace) -> int:
     if options.json:
         show_data(report_data(report))
     else:
-        write_lines(sys.stdout, [visible(line) for line in report_lines(report)])
+        show_lines(report_lines(report))
     return STATUSES[report.verdict]
 
 
@@ -159,8 +158,9 @@ def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> Scenari
     is_silent = options.json or options.steered
     on_progress: Callable[[str], None] = _discard_progress if is_silent else _print_progress
     if not is_silent:
-        explanation = textwrap.wrap(scenario.explanation.in_language(language), COLUMNS)
-        write_lines(sys.stderr, [scenario.title.in_language(language), "", *explanation, ""])
+        explanation = " ".join(scenario.explanation.in_language(language).split())
+        say(scenario.title.in_language(language))
+        write_lines(sys.stderr, ["", *wrap_text(explanation, columns(sys.stderr) or PIPED_COLUMNS), ""])
     return run_scenario(
         scenario, RunOptions(options.scenario, language, PromptRunner(), on_progress, sink, options.log)
     )

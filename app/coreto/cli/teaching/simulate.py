@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from coreto.cli.commands import SERVERS
-from coreto.cli.printing import CountingLine, fail, say
+from coreto.cli.printing import CountingLine, fail, say, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE
 from coreto.cli.viewing.journal_output import journal_to, say_how_to_open
 from coreto.journal.sink import Sink
@@ -161,7 +161,7 @@ class _Output:
 
     def _show_summary(self, summary: dict[str, Any], seconds: float) -> None:
         if not self._as_data:
-            write_lines(sys.stdout, _lines(summary, seconds))
+            show_lines(_lines(summary, seconds))
             return
         campaign = self._campaign
         head = {"seeds": [campaign.first, campaign.last], "servers": campaign.servers}

@@ -8,13 +8,12 @@ import os
 import sys
 from pathlib import Path
 
-from coreto.cli.printing import say, show_data
+from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import CommandError
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines, run_for_page
 from coreto.cli.viewing.journal_output import header
 from coreto.client.errors import TimedOutError
 from coreto.journal.sink import Sink, nowhere
-from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.evidence import ScenarioReport
 from coreto.teaching.tour.chapters import JournalNarrator, Narrator, TourOptions, give_tour
 from coreto.texts import _, choose_language
@@ -27,7 +26,9 @@ def run_tour(options: argparse.Namespace) -> int:
     folder = Path(options.out or FOLDER)
     if options.steered:
         return run_for_page(lambda recorder, sink: _give_tour(options, folder, JournalNarrator(recorder), sink))
-    narrator = Narrator(_discard if options.json else _write, fast=options.fast or options.json)
+    narrator = Narrator(
+        _discard if options.json else _write, fast=options.fast or options.json, columns=columns(sys.stdout)
+    )
     try:
         report = _give_tour(options, folder, narrator)
     except (BrokenPipeError, TimedOutError):  # each is an `OSError`, but none is about the folder
@@ -42,7 +43,7 @@ def run_tour(options: argparse.Namespace) -> int:
     if options.json:
         show_data(report_data(report))
     else:
-        write_lines(sys.stdout, ["", *map(visible, report_lines(report))])
+        show_lines(["", *report_lines(report)])
     return STATUSES[report.verdict]
 
 
@@ -53,7 +54,7 @@ def _give_tour(options: argparse.Namespace, folder: Path, narrator: Narrator, si
 
 
 def _write(line: str) -> None:
-    write_lines(sys.stdout, [visible(line)])
+    show_lines([line])
 
 
 def _discard(line: str) -> None:

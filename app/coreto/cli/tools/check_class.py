@@ -16,14 +16,14 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import fail, say
+from coreto.cli.printing import fail, say, show_lines
 from coreto.cli.statuses import USAGE
 from coreto.cli.tools.check_program import shared_job, write_reports
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.event import Event
 from coreto.journal.file import JournalFile
 from coreto.launcher.program import signals, stop_request
-from coreto.output.control_characters import visible, write_lines
+from coreto.output.control_characters import write_lines
 from coreto.output.json_data import as_json
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError, read_toml_file
@@ -78,7 +78,7 @@ def run_system(options: argparse.Namespace) -> int:
         file_lines = [_("The page: {file}", file=results_folder / PAGE)]
         if not report.error_text:
             file_lines.append(_("The replay: coreto open {file}", file=results_folder / REPLAY))
-        write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *file_lines]))
+        show_lines([*report_lines(report), *group.notes, *file_lines])
     return class_status([group])
 
 
@@ -107,7 +107,7 @@ def run_folder(options: argparse.Namespace) -> int:
         lines = [*tables.folder_lines(gradebook.groups, outputs.weights), *gradebook.unused(), index_line]
         if not options.decide:
             lines += _open_questions(gradebook)
-        write_lines(sys.stdout, map(visible, lines))
+        show_lines(lines)
     if options.decide:
         _serve_grading_page(gradebook, options)
     if options.json:

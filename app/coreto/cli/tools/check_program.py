@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import fail, say
+from coreto.cli.printing import fail, say, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
 from coreto.cli.viewing.journal_output import header
 from coreto.journal.file import JournalFile
@@ -55,7 +55,7 @@ def run_one(options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [as_json(report_data(report))])
     else:
-        write_lines(sys.stdout, [visible(line) for line in report_lines(report, journal)])
+        show_lines(report_lines(report, journal))
     return exit_status([report])
 
 
@@ -126,7 +126,7 @@ def run_list(options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [as_json({"rules": msgspec.to_builtins(rules)})])
     else:
-        write_lines(sys.stdout, rule_lines(rules[0]) if number else list_lines(rules))
+        show_lines(rule_lines(rules[0]) if number else list_lines(rules))
     return DONE
 
 

@@ -12,10 +12,9 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coreto.cli.printing import columns, show_data
+from coreto.cli.printing import columns, show_data, show_lines
 from coreto.journal.event_sentences import sentence_for_code, write_span
 from coreto.journal.tapped_sentences import GUESSES, ROLE_NAMES
-from coreto.output.control_characters import visible, write_lines
 from coreto.output.render import render
 from coreto.output.results import Column, Rows
 from coreto.texts import _
@@ -34,7 +33,7 @@ def print_summary(summary: Summary, as_json: bool) -> None:
     if as_json:
         show_data(msgspec.to_builtins(summary))
     else:
-        write_lines(sys.stdout, map(visible, _lines(summary)))
+        show_lines(_lines(summary))
 
 
 def _lines(summary: Summary) -> Iterator[str]:

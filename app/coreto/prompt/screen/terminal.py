@@ -38,11 +38,10 @@ from prompt_toolkit.styles import Style
 from coreto.launcher.program import stop_request
 from coreto.net.crash_log import explain
 from coreto.output.control_characters import visible
-from coreto.output.line_wrapping import INDENT, Line, fold_line
+from coreto.output.line_wrapping import INDENT, Line, fold_line, wrap_text
 from coreto.output.render import DateSeparator, paint, paint_burst, paint_error, paint_message, paint_sentence
-from coreto.output.results import Leave, Result, Sent
+from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
-from coreto.output.tables import wrap_text
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
 from coreto.prompt.interpreter.execute import execute, unsent_warnings
@@ -257,7 +256,7 @@ class TerminalPrompt:
             self._write_sentences("error", *unsent_warnings(line, outcome))
             self._write(paint_error(outcome, self._columns()))
             return
-        self._write(self._lines_of(outcome))
+        self._write(self._lines_of(for_person(outcome)))
         if isinstance(outcome, Leave):
             self.leave_result = outcome
             if self._prompt.app.is_running:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import textwrap
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -26,6 +25,7 @@ from coreto.journal.file import Header, JournalFile, fan_out, read_journal
 from coreto.journal.new_file import Notify, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
+from coreto.output.line_wrapping import PIPED_COLUMNS, wrap_text
 from coreto.teaching.scenarios.command_runner import CommandRunner
 from coreto.teaching.scenarios.evidence import Evidence, ScenarioReport
 from coreto.teaching.scenarios.execution import POLL_SECONDS, ScenarioRun
@@ -384,7 +384,6 @@ WORDS_PER_SECOND = 3.2
 """Reading speed for the pauses."""
 LINE_SECONDS = 0.35
 """Seconds for each line of events or messages."""
-COLUMNS = 78
 INDENT = "    "
 HANGING = INDENT + 11 * " "
 """Indentation of continuation lines."""
@@ -393,7 +392,9 @@ HANGING = INDENT + 11 * " "
 class Narrator:
     """Prints the tour. If `fast` is true, it prints without pauses."""
 
-    def __init__(self, write: Callable[[str], None], *, fast: bool) -> None:
+    def __init__(self, write: Callable[[str], None], *, fast: bool, columns: int = 0) -> None:
+        """`columns`: the width of the terminal, or 0 if there is none."""
+        self._columns = columns or PIPED_COLUMNS
         self._write = write
         self._fast = fast
         self._pause = threading.Event()
@@ -405,16 +406,14 @@ class Narrator:
 
     def say(self, paragraph: str) -> None:
         """Print a paragraph, and wait as long as it takes to read."""
-        for line in textwrap.wrap(paragraph, COLUMNS):
+        for line in wrap_text(paragraph, self._columns):
             self._write(line)
         self._wait(len(paragraph.split()) / WORDS_PER_SECOND)
 
     def show(self, lines: Iterable[str]) -> None:
         """Print lines (for example events or messages) with pauses."""
         for line in lines:
-            for part in textwrap.wrap(
-                line, COLUMNS, initial_indent=INDENT, subsequent_indent=HANGING, break_long_words=False
-            ):
+            for part in wrap_text(INDENT + line, self._columns, HANGING):
                 self._write(part)
             self._wait(LINE_SECONDS)
 
