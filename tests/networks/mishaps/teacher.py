@@ -144,7 +144,7 @@ class Teacher(Model):
         held = self.texts_in(machine.server_file(name).parent for name in self.servers_on(machine) - self.wiped)
         is_done, said = self.run_offline(machine, "recover", "--new-cluster")
         if is_done:
-            # Exempt by running.md: "a majority of the disks is lost: go on with what one server has"
+            # Exempt by running.md: "half of the voters or more lost their data: go on with one server"
             self.acknowledged = held if "are LOST" in said else self.acknowledged
             self.found_cluster(machine, machine.data)
         return is_done
