@@ -85,7 +85,7 @@ def test_each_page_links_to_the_other_language_at_the_top(page):
 
 def test_the_readme_shows_the_page_in_its_language():
     for page, language in (("README.md", "en"), ("README.pt.md", "pt")):
-        assert f"](docs/pictures/page/overview.{language}.png)" in text_of(page)
+        assert f"](docs/pictures/page/election.{language}.gif)" in text_of(page)
 
 
 def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
