@@ -17,6 +17,7 @@ the log (N5).
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from math import inf
 from zlib import crc32
 
@@ -54,6 +55,22 @@ REPORT_SECONDS = 2.0
 """Minimum seconds between two events about progress."""
 
 
+class _Phase(Enum):
+    """How far the receiver has come. It goes through these in order, but skips MEASURING on a fast network. A failure
+    before INSTALLING leads back to IDLE."""
+
+    IDLE = auto()
+    """No snapshot is on its way. Only in this phase does the server apply entries."""
+    MEASURING = auto()
+    """We count the entries that arrive until `_measure_until`."""
+    DOWNLOADING = auto()
+    """We ask for one part after the other. From here on, `_download` is set."""
+    AWAITING_LOG = auto()
+    """All pages have arrived. We wait until the entry in `Download.end` is on our disk and committed."""
+    INSTALLING = auto()
+    """The disk write that replaces our tables is queued or under way. After it, the server reloads."""
+
+
 class Download:
     """The state of one transfer."""
 
@@ -84,14 +101,16 @@ class SnapshotReceiver:
         """`rebuilds_to`: up to this index we must apply the log ourselves, because our tables were discarded."""
         self._rebuilds_to = rebuilds_to
         self._is_local = context.is_local
-        self._measure_until = inf
-        """While we measure the link: when that ends."""
         self._identity = context.identity
         self._log = context.log
         self._outbox = context.outbox
         self._behind_min = context.settings.snapshot_behind
         self._replica = replica
         self._chat = chat
+        self._phase = _Phase.IDLE
+        self.is_active = False
+        """Whether the phase is not IDLE. Hot path: an attribute is read faster than a property."""
+        self._measure_until = inf
         self._download: Download | None = None
         self._attempts = 0
         self._retry_at = inf if replica.is_streamed else -inf  # a server whose log is in NATS never takes a snapshot
@@ -100,8 +119,10 @@ class SnapshotReceiver:
         """What the next disk write must include."""
         self._install_write_number = 0
         """The number of the disk write that installs the snapshot, once it has begun."""
-        self.is_active = False
-        """Whether a snapshot is on its way, or we measure the link for one. Meanwhile no entries are applied."""
+
+    def _enter(self, phase: _Phase) -> None:
+        self._phase = phase
+        self.is_active = self._replica.awaits_snapshot = phase is not _Phase.IDLE
 
     @property
     def received_bytes(self) -> int:
@@ -118,19 +139,20 @@ class SnapshotReceiver:
         if not snapshot_pays:
             return
         must_apply_log = self._chat.applied < self._rebuilds_to
-        if self._download is not None or now < self._retry_at or must_apply_log:
+        if self._phase not in (_Phase.IDLE, _Phase.MEASURING) or now < self._retry_at or must_apply_log:
             return
         if replica.role is not Role.FOLLOWER or not replica.coordinator:
             return
-        self.is_active = replica.awaits_snapshot = True
         arrived_but_unapplied = replica.commit_index - self._chat.applied
         is_link_fast = self._is_local or arrived_but_unapplied >= self._behind_min
         if not is_link_fast:
             # Stop applying, and see whether `_behind_min` entries pile up. Each APPEND brings us here again. If the
             # time runs out first, `tick` goes back to applying the log.
-            self._measure_until = min(self._measure_until, now + PROBE_SECONDS)
+            if self._phase is _Phase.IDLE:
+                self._enter(_Phase.MEASURING)
+                self._measure_until = now + PROBE_SECONDS
             return
-        self._measure_until = inf
+        self._enter(_Phase.DOWNLOADING)
         self._attempts += 1
         self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
         self.write = SnapshotWrite(clear=True)
@@ -138,12 +160,11 @@ class SnapshotReceiver:
 
     def on_part(self, part: SnapshotPart, now: float) -> None:
         """Verify the next part, and have its page stored once that is complete."""
-        download = self._download
-        # While the previous page waits for the disk, there is no room for another. The part is asked for again later.
-        if download is None or download.end is not None or self.write is not None:
+        download = self._download_awaiting(part)
+        if download is None or part.number != download.number:
             return
-        if (part.sender, part.transfer, part.number) != (download.source, download.transfer, download.number):
-            return
+        if self.write is not None:
+            return  # the previous page still waits for the disk; this part is asked for again later
         download.checksum = crc32(part.body, download.checksum)
         download.page += part.body
         if download.checksum != part.checksum or len(download.page) > PAGE_BYTES_MAX:
@@ -155,8 +176,10 @@ class SnapshotReceiver:
                 self._give_up("damaged", now)
                 return
             self.write = SnapshotWrite(rows=rows)
-            download.end = part.end
             download.page.clear()
+            if part.end is not None:
+                download.end = part.end
+                self._enter(_Phase.AWAITING_LOG)
         download.number += 1
         download.size += len(part.body)
         download.pending_part.on_arrived(now)
@@ -165,39 +188,45 @@ class SnapshotReceiver:
     def on_sent(self, message: SnapshotSent, now: float) -> None:
         """Handle the sender's notice that it has sent the part that we await. Messages arrive in order, so that part is
         lost, and `pending_part` makes the request due again (N3)."""
-        download = self._download
-        if download is None or (message.sender, message.transfer) != (download.source, download.transfer):
-            return
-        if (message.number, message.losses) == (download.number, download.pending_part.losses):
+        download = self._download_awaiting(message)
+        if download is not None and (message.number, message.losses) == (download.number, download.pending_part.losses):
             download.pending_part.on_probe_answered(now)
 
     def on_refused(self, message: SnapshotRefused, now: float) -> None:
-        download = self._download
-        if download is None or download.end is not None:
-            return
-        if (message.sender, message.transfer) == (download.source, download.transfer):
+        if self._download_awaiting(message) is not None:
             self._give_up("refused", now)
 
-    def deadline(self) -> float:
+    def _download_awaiting(self, message: SnapshotPart | SnapshotSent | SnapshotRefused) -> Download | None:
+        """Return our download if it still lacks parts, and the message is about it."""
+        if self._phase is not _Phase.DOWNLOADING:
+            return None
         download = self._download
-        if download is None:
+        assert download is not None
+        return download if (message.sender, message.transfer) == (download.source, download.transfer) else None
+
+    def deadline(self) -> float:
+        if self._phase is _Phase.MEASURING:
             return self._measure_until
-        return inf if download.end is not None or self.write is not None else download.pending_part.due_at
+        if self._phase is _Phase.DOWNLOADING and self.write is None:
+            assert self._download is not None
+            return self._download.pending_part.due_at
+        return inf
 
     def tick(self, now: float) -> None:
         """Ask for the next part, install a complete snapshot, or give up."""
-        download = self._download
+        if self._phase in (_Phase.IDLE, _Phase.INSTALLING):
+            return
         is_follower = self._replica.role is Role.FOLLOWER
-        if download is None:
-            if self.is_active and (now >= self._measure_until or not is_follower):
+        if self._phase is _Phase.MEASURING:
+            if now >= self._measure_until or not is_follower:
                 self._fall_back_to_log(now)
             return
-        is_installing = self._install_write_number or (self.write is not None and self.write.install)
-        if is_installing:
-            return
+        download = self._download
+        assert download is not None
         if not is_follower:
             self._give_up("candidate", now)
-        elif download.end is not None:
+        elif self._phase is _Phase.AWAITING_LOG:
+            assert download.end is not None
             self._wait_for_log(download, download.end, now)
         elif download.source == self._replica.coordinator:
             self._continue_download(download, PROGRESS_TIMEOUT, now)
@@ -263,6 +292,7 @@ class SnapshotReceiver:
             # The last page may not have been written yet.
             rows = self.write.rows if self.write is not None else ()
             self.write = SnapshotWrite(rows=rows, install=(index, end.digest))
+            self._enter(_Phase.INSTALLING)
 
     def _give_up(self, reason: str, now: float) -> None:
         self._report("abandoned", reason=reason)
@@ -271,8 +301,7 @@ class SnapshotReceiver:
         self._fall_back_to_log(now)
 
     def _fall_back_to_log(self, now: float) -> None:
-        self.is_active = self._replica.awaits_snapshot = False
-        self._measure_until = inf
+        self._enter(_Phase.IDLE)
         self._retry_at = now + self._retry_delay
         self._retry_delay = min(2 * self._retry_delay, RETRY_MAX)
 
