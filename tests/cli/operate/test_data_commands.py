@@ -498,6 +498,15 @@ def test_single_server_is_recovered_as_a_cluster_of_one(alone):
     assert bootstrap_record_in(alone / "server.old-1").cluster == "cluster"
 
 
+def test_recovery_of_a_single_server_keeps_an_earlier_copy_after_a_gap_in_the_numbers(alone):
+    ok("recover", "--new-cluster", "--yes", "--data", alone)
+    (alone / "server.old-1").rename(alone / "server.old-2")  # as if the user had deleted the first of two
+    recovered_cluster = bootstrap_record_in(alone).cluster
+    ok("recover", "--new-cluster", "--yes", "--data", alone)
+    assert bootstrap_record_in(alone / "server.old-2").cluster == "cluster"
+    assert bootstrap_record_in(alone / "server.old-3").cluster == recovered_cluster
+
+
 @pytest.mark.parametrize("names", [[], ["s1"]])
 def test_single_server_can_be_wiped(alone, names):
     ok("reset", *names, "--yes", "--data", alone)

@@ -90,7 +90,8 @@ def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[lis
     staging = folder / SINGLE_NEW
     delete_own_files(staging)
     new_cluster = populate(staging, source, progress, single=True)
-    number = 1 + sum(1 for _entry in folder.glob(f"{SINGLE_OLD}*"))
+    suffixes = [entry.name.removeprefix(SINGLE_OLD) for entry in folder.glob(f"{SINGLE_OLD}*")]
+    number = 1 + max((int(suffix) for suffix in suffixes if suffix.isdecimal()), default=0)
     copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda fraction: None)
     # A full disk has left a write-ahead log of the old file, which SQLite would apply to the new one.
     if has_wal(source):
