@@ -131,7 +131,7 @@ class ServerTraffic(_Traffic):
         """The names that servers have sent, by replica id."""
         self._latest_ack: dict[tuple[str, str], tuple[Epoch, int]] = {}
         """What the latest ack has confirmed, by the replica ids of its sender and its receiver."""
-        # Let the node report its applied entries too, and apply them without delay, since somebody may be watching.
+        # Let the node also report its applied entries, its log and its timers, and apply entries without delay.
         node.replica.reports.is_detailed = node.replica.reports.is_watched = True
 
     # Input; called after the node has handled the message.
