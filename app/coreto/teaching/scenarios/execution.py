@@ -6,7 +6,7 @@ to run the cluster.
 A step waits for its conditions, and then runs commands such as `/kill {first}`. A *placeholder* like `{first}` stands
 for a server, here the first coordinator.
 
-Every wait ends in one of three states: "open" (the condition was met in time), "passed" (it was not, which counts
+Every wait has one of three outcomes: "met" (the condition became true in time), "missed" (it did not, which counts
 against the cluster), or "too_slow" (the computer stalled so much that nothing can be concluded).
 """
 
@@ -16,6 +16,7 @@ import itertools
 import threading
 from collections.abc import Callable, Mapping
 from functools import partial
+from typing import Literal
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
@@ -28,7 +29,7 @@ from coreto.teaching.scenarios.evidence import Evidence
 from coreto.teaching.scenarios.model import Scenario, Step
 from coreto.teaching.scenarios.patterns import pattern_text
 from coreto.teaching.scenarios.rules import clocks_too_far_apart
-from coreto.teaching.scenarios.stage import Deadline, DeadlineState, ScenarioCluster, StallMeter
+from coreto.teaching.scenarios.stage import Deadline, ScenarioCluster, StallMeter
 from coreto.teaching.scenarios.workload import Listener, Reader, Writer
 from coreto.texts import N_, _, plural
 
@@ -48,6 +49,7 @@ LEAVE_SECONDS = 20.0
 """Maximum wait for a writer's last request: longer than the client's own deadline."""
 
 Notify = Callable[[str], None]
+_Outcome = Literal["met", "missed", "too_slow"]
 
 
 class ScenarioRun:
@@ -193,8 +195,8 @@ class ScenarioRun:
     def _wait(self, number: int, description: str, seconds: float, pause: float, condition: Callable[[], bool]) -> bool:
         """Wait for one condition of step `number`, and tell the user the outcome. Return whether it was met."""
         deadline = self._meter.deadline(seconds)
-        state = self._wait_until(condition, deadline, pause)
-        if state == "open":
+        outcome = self._wait_until(condition, deadline, pause)
+        if outcome == "met":
             self._notify(
                 _(
                     "step {number}: {what}, after {seconds} s",
@@ -211,23 +213,24 @@ class ScenarioRun:
             seconds=f"{deadline.elapsed:.0f}",
         )
         self._notify(sentence)
-        self._record_missed_step(state, sentence)
+        self._record_missed_step(outcome, sentence)
         return False
 
-    def _record_missed_step(self, state: DeadlineState, sentence: str) -> None:
-        if state == "too_slow":
+    def _record_missed_step(self, outcome: _Outcome, sentence: str) -> None:
+        if outcome == "too_slow":
             self.evidence.slow.append(sentence)
         else:
             self.evidence.steps_missed.append(sentence)
 
-    def _wait_until(self, condition: Callable[[], bool], deadline: Deadline, pause: float) -> DeadlineState:
-        """Check a condition every `pause` seconds. Return "open" once it is met, or else the state of the deadline."""
+    def _wait_until(self, condition: Callable[[], bool], deadline: Deadline, pause: float) -> _Outcome:
+        """Check a condition every `pause` seconds, until it is met or the deadline is over."""
         ticking = threading.Event()
         while not condition():
-            if deadline.state != "open":
-                return deadline.state
+            deadline_state = deadline.state
+            if deadline_state != "open":
+                return "missed" if deadline_state == "passed" else "too_slow"
             ticking.wait(pause)
-        return "open"
+        return "met"
 
     def _update_names(self, step: Step) -> None:
         """Before the first step that uses a placeholder, look up the servers again: the coordinator may have
@@ -279,11 +282,11 @@ class ScenarioRun:
         def have_all_progressed() -> bool:
             return all(writer.stored >= goal for writer, goal in goals.items())
 
-        state = self._wait_until(have_all_progressed, deadline, POLL_SECONDS)
+        outcome = self._wait_until(have_all_progressed, deadline, POLL_SECONDS)
         stalled_writers = [writer.name for writer, goal in goals.items() if writer.stored < goal]
-        if state == "passed":
+        if outcome == "missed":
             self.evidence.without_progress = stalled_writers
-        elif state == "too_slow":
+        elif outcome == "too_slow":
             self.evidence.slow.append(
                 _(
                     "The machine was too slow to tell whether these writers are getting acknowledgements again: "
@@ -294,8 +297,8 @@ class ScenarioRun:
 
     def _observe_applied(self) -> None:
         deadline = self._meter.deadline(END_SECONDS)
-        state = self._wait_until(self._read_and_check_applied, deadline, REQUEST_POLL_SECONDS)
-        if state == "too_slow":
+        outcome = self._wait_until(self._read_and_check_applied, deadline, REQUEST_POLL_SECONDS)
+        if outcome == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to tell whether every server had caught up."))
             # Count every server as caught up, so that the slow computer is not blamed on the cluster.
             newest = self.evidence.newest
@@ -311,8 +314,8 @@ class ScenarioRun:
         if not within:
             return
         deadline = self._meter.deadline(END_SECONDS)
-        state = self._wait_until(lambda: self._read_and_check_clocks(within), deadline, REQUEST_POLL_SECONDS)
-        if state == "too_slow":
+        outcome = self._wait_until(lambda: self._read_and_check_clocks(within), deadline, REQUEST_POLL_SECONDS)
+        if outcome == "too_slow":
             self.evidence.slow.append(_("The machine was too slow to compare clocks."))
 
     def _read_and_check_clocks(self, within: float) -> bool:
@@ -341,9 +344,9 @@ class ScenarioRun:
             last_seqs[topic] = max(seqs, default=0)
         deadline = self._meter.deadline(END_SECONDS)
         for listener in self._listeners:
-            state = self._wait_until(partial(_has_received, listener, last_seqs), deadline, POLL_SECONDS)
+            outcome = self._wait_until(partial(_has_received, listener, last_seqs), deadline, POLL_SECONDS)
             listener.stop()
-            self.evidence.listened.append(listener.result(complete=state != "too_slow"))
+            self.evidence.listened.append(listener.result(complete=outcome != "too_slow"))
 
     # Writers, readers and listeners.
 
