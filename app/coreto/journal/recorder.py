@@ -32,16 +32,16 @@ class MachineTime:
     """The Unix time of this computer, measured with the monotonic clock. It follows the wall clock only forward."""
 
     def __init__(self) -> None:
-        self._wall = time.time() - time.monotonic()
+        self._unix_offset = time.time() - time.monotonic()
         """Unix time minus monotonic time. It never decreases, so that no event is earlier than its cause."""
 
     def now(self) -> tuple[float, float]:
         """Return the monotonic time and the Unix time."""
         now = time.monotonic()
         wall = wall_time(now)
-        if wall is not None and wall - now > self._wall + SLEPT_FROM:
-            self._wall = wall - now
-        return now, self._wall + now
+        if wall is not None and wall - now > self._unix_offset + SLEPT_FROM:
+            self._unix_offset = wall - now
+        return now, self._unix_offset + now
 
 
 class InterpolatedTime:
@@ -52,7 +52,7 @@ class InterpolatedTime:
     """
 
     def __init__(self) -> None:
-        self._wall = -math.inf
+        self._unix_offset = -math.inf
         """Unix time minus the counter. Between two steps, the wall clock lags behind the true time. So the greatest
         difference that was seen is the most exact."""
         self._lock = threading.Lock()
@@ -62,8 +62,8 @@ class InterpolatedTime:
         with self._lock:
             wall = time.time()
             counter = time.perf_counter()
-            self._wall = max(self._wall, wall - counter)
-            return time.monotonic(), self._wall + counter
+            self._unix_offset = max(self._unix_offset, wall - counter)
+            return time.monotonic(), self._unix_offset + counter
 
 
 _INTERPOLATED_TIME = InterpolatedTime() if time.get_clock_info("monotonic").resolution > FINE_RESOLUTION else None

@@ -34,12 +34,12 @@ DATABASE_BYTES = 8 * 2**20
 """Bytes that are searched for the server's bootstrap record if a database's header lacks our application id. The record
 is in the first pages."""
 
-_MARK = APPLICATION_ID.to_bytes(4, "big")
-_MARK_OFFSET = 68
+_APPLICATION_ID_BYTES = APPLICATION_ID.to_bytes(4, "big")
+_APPLICATION_ID_OFFSET = 68
 """Where SQLite keeps the application id in a database's first page."""
-_LOG_MAGIC = b"\x37\x7f\x06"
+_WAL_MAGIC = b"\x37\x7f\x06"
 """The first bytes of a write-ahead log of SQLite."""
-_FIRST_PAGE = re.compile(rb"SQLite format 3\0.{52}" + _MARK, re.DOTALL)
+_FIRST_PAGE = re.compile(rb"SQLite format 3\0.{52}" + _APPLICATION_ID_BYTES, re.DOTALL)
 """The header of a database with our application id."""
 _WITHOUT_TABLES = re.compile(rb"SQLite format 3\0.{84}\x0d\0\0\0\0", re.DOTALL)
 """The start of a database that has no tables yet: the header, followed by an empty list of tables."""
@@ -77,11 +77,11 @@ def is_own_database(path: Path) -> bool:
 
     Call this only while this process has not opened the database: closing a file releases all its POSIX locks.
     """
-    if _read(path, TEXT_BYTES)[_MARK_OFFSET:].startswith(_MARK):
+    if _read(path, TEXT_BYTES)[_APPLICATION_ID_OFFSET:].startswith(_APPLICATION_ID_BYTES):
         return True
     # The first page of a new database is still in its write-ahead log.
     content, log = (_read(file, DATABASE_BYTES) for file in (path, path.with_name(path.name + WAL_SUFFIX)))
-    is_log_blank = not log or (len(log) < PAGE_BYTES and log.startswith(_LOG_MAGIC))
+    is_log_blank = not log or (len(log) < PAGE_BYTES and log.startswith(_WAL_MAGIC))
     if is_log_blank and (not content or _WITHOUT_TABLES.match(content)):
         return True  # its creation was interrupted
     return any(_FIRST_PAGE.search(part) or _IDENTITY.search(part) for part in (content, log))

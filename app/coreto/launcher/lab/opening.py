@@ -52,9 +52,9 @@ class ClaimantDriver:
         self._executor = ThreadPoolExecutor(1, "coreto-caller")
         self._survey: Future[Survey] | None = None
         self._calls: deque[Future[None]] = deque()
-        self._gatekeeper = ZapHandler(context, self._key)
+        self._zap_handler = ZapHandler(context, self._key)
         """Checks the key of each incoming connection."""
-        self._gatekeeper.start()
+        self._zap_handler.start()
 
     @property
     def first(self) -> FirstMachine:
@@ -101,7 +101,7 @@ class ClaimantDriver:
 
     def close(self) -> None:
         self.stop_calling()
-        self._gatekeeper.stop()
+        self._zap_handler.stop()
 
     def _carry_out_effects(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
         """Store the new state, and only then send the calls (take-over.md, T6).

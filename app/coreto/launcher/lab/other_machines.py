@@ -65,7 +65,7 @@ class OtherMachines:
         self._events = events
         self._submit = submit
         self._claimant: ClaimantDriver | None = None
-        self._announced: tuple[ports.Addresses, float] | None = None
+        self._stored_addresses_and_rate: tuple[ports.Addresses, float] | None = None
         """The addresses and the client rate that `lab.json` has."""
         self._successor = ""
         """The successor that the user was last told about."""
@@ -149,9 +149,9 @@ class OtherMachines:
             )
             if warning := key_exposure_warning(cluster.data):
                 self._events.notify(warning)
-        if self._announced != (cluster.addresses, cluster.settings.client_rate):
+        if self._stored_addresses_and_rate != (cluster.addresses, cluster.settings.client_rate):
             self._claimant.describe(cluster.addresses, cluster.settings.client_rate)
-            self._announced = cluster.addresses, cluster.settings.client_rate
+            self._stored_addresses_and_rate = cluster.addresses, cluster.settings.client_rate
         return self._claimant.membership
 
     def _wake_control_thread(self) -> None:
@@ -160,7 +160,7 @@ class OtherMachines:
     def _leave_lab(self) -> None:
         claimant = self._claimant
         self._claimant = None
-        self._announced = None
+        self._stored_addresses_and_rate = None
         if claimant is not None:
             claimant.close()
 

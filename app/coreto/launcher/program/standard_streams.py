@@ -60,7 +60,7 @@ class OutputQueue:
         self._file = file
         self._notify = notify
         self._is_terminal = file.isatty()
-        self._is_on_disk = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
+        self._is_regular_file = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
         """Whether the output is a regular file. That never waits for a reader, so it is written without the thread."""
         self._chunks: deque[_Chunk] = deque()
         self._queued_bytes = 0
@@ -117,7 +117,7 @@ class OutputQueue:
 
     def _enqueue(self, data: bytes, written: StoppableEvent | None) -> None:
         chunk = _Chunk(data, time.monotonic(), written)
-        if self._is_on_disk:
+        if self._is_regular_file:
             self._write_chunk(chunk)
             return
         self._chunks.append(chunk)

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 FOR_EVER = 1e9
 """Stands for an infinite number of seconds in a command, because JSON has no infinity."""
 STOPS_MAX = 64
-"""Maximum entries of `_stops` that `in_force` returns."""
+"""Maximum entries of `_stop_events` that `in_force` returns."""
 
 
 class SupervisorSnapshot(NamedTuple):
@@ -81,7 +81,7 @@ class Supervisor:
         self._ended_names: set[str] = set()
         """The servers that the journal shows as halted, or as joined and killed. If such a server reports again,
         perhaps because somebody restarted it on its own machine, the journal gets a `RoleStarted`."""
-        self._stops: dict[str, Halted | RoleEnded] = {}
+        self._stop_events: dict[str, Halted | RoleEnded] = {}
         """The event that says why a role has crashed or halted, until the role runs again. `on_event` adds to this from
         other threads, so readers copy it first."""
         self._events = events
@@ -109,7 +109,7 @@ class Supervisor:
             local_names=tuple(self.runner.roles),
             server_names=tuple(self.server_names()),
             resting=tuple(self.description.resting),
-            stops=tuple(self._stops.copy().values())[-STOPS_MAX:],
+            stops=tuple(self._stop_events.copy().values())[-STOPS_MAX:],
         )
 
     def notice_signals(self) -> None:
@@ -162,7 +162,7 @@ class Supervisor:
         for name in self.runner.roles.keys() - new_configs.keys():
             self.runner.forget(name)
             self.injector.forget(name)
-            self._stops.pop(name, None)
+            self._stop_events.pop(name, None)
             self._announce_gone(name)
             if name in description.resting:
                 self._report_rest(name)
@@ -215,7 +215,7 @@ class Supervisor:
             self._submit(partial(self.injector.on_clocks_compared, corrected_names, round_started_at))
         elif isinstance(event, Halted):
             self._ended_names.add(event.name)
-            self._stops[event.name] = event
+            self._stop_events[event.name] = event
         self._events.record(event)
 
     def on_mark(self, name: str, number: int) -> None:
@@ -255,7 +255,7 @@ class Supervisor:
         detail = "" if is_explained else role_exit.cause
         event = RoleEnded(role="cluster", name=name, reason=reason, detail=detail)
         if reason != "killed":
-            self._stops.setdefault(name, event)
+            self._stop_events.setdefault(name, event)
         self._events.note(event)
 
     def joined_changed(self, name: str, server: JoinedServerHandle | None) -> None:
@@ -280,7 +280,7 @@ class Supervisor:
 
     def _report_start(self, name: str) -> None:
         self._ended_names.discard(name)
-        self._stops.pop(name, None)
+        self._stop_events.pop(name, None)
         self._events.note(RoleStarted(role="cluster", name=name))
 
     def _stays_down(self, name: str) -> bool:
