@@ -1,11 +1,16 @@
 """Concludes the state of a cluster from observations. No other code decides who is down, or whether the chat works.
 
-A server's word about itself is not enough: a coordinator that was cut off claims its role for another second. So the
-service is `working` only after a request through the majority has succeeded, as in etcd's health check. The coordinator
-then knows best which voters it hears. The supervisor reports which programs run, and the reference whom it hears.
+A server's own status is not enough: a coordinator that was cut off claims its role for another second. So the service
+is `working` only after a majority has *confirmed* the coordinator during the check, as in etcd's health check. That
+coordinator then reports, for each voter, how far it is behind and how long it has been silent (a `Copy`). The
+supervisor reports which programs run, and the reference lists the servers that send it heartbeats.
 
-A cut by a firewall gives the same service and the same voters as `/partition`. The supervisor's list of injected faults
-only adds what no reply shows: the sides of a partition without a coordinator, and how slow a disk is.
+The conclusions rest on replies, so a real firewall gives the same service and the same voters as the injected fault
+`/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without a
+coordinator, and how slow a disk is.
+
+`state` defines the possible results. Begin at `_Assessment.state`, then read `_service` and `_voter`. A *blank* voter
+is one that has returned with an empty disk. It has a voter's name, but reports the role "learner", and cannot vote yet.
 """
 
 from __future__ import annotations
@@ -20,11 +25,12 @@ from coreto.core.settings import DEFAULTS
 HEARD_SECONDS = 3.5 * DEFAULTS.heartbeat
 """A voter that has answered the coordinator within this time is in contact with it."""
 LOST_SECONDS = DEFAULTS.quorum_timeout
-"""A voter that has not for this long is out of contact. Between the two, the coordinator's figure proves nothing."""
+"""A voter that has not answered for this long is out of contact. A silence between these two limits proves nothing."""
 UNLISTED_SECONDS = DEFAULTS.reference_expiry + DEFAULTS.reference_heartbeat
 """The reference lists a stopped server for at most this long."""
 SLOW_DISK_SECONDS = DEFAULTS.quorum_timeout
-"""A server that stands still this long for each write loses its contact with the others."""
+"""A disk counts as slow if each write takes this long. The server answers nobody during a write, so it then loses its
+contact with the others."""
 _NO_REPORT = Processes(0.0, {})
 
 
@@ -38,7 +44,8 @@ class _Assessment:
         self._observations = observations
         self._processes: Mapping[str, ProcessState] = _current_processes(observations, processes)
         self._report = processes or _NO_REPORT
-        # A joined server that has lost the supervisor ends its injected faults.
+        # Count only the cuts between programs that the supervisor still controls. A joined server that has lost its
+        # supervisor ends its injected faults by itself.
         self._links = Links(cut for cut in self._report.cuts if self._processes.keys() >= set(cut))
         self._statuses = {
             name: observation.status
@@ -50,7 +57,9 @@ class _Assessment:
         self._source = self._coordinator or newest
         """The server that knows most about the cluster."""
         self._voter_names = self._source.voters if self._source else observations.known_voters
-        if self._coordinator is not None and not self._may_lead(self._coordinator.name):  # since the confirmation
+        # The supervisor's report may be newer than the confirmation, and show that the coordinator has lost its
+        # majority since.
+        if self._coordinator is not None and not self._may_lead(self._coordinator.name):
             self._coordinator = None
 
     def state(self) -> ClusterState:
@@ -105,7 +114,8 @@ class _Assessment:
         return self._processes.get(name, "running") != "running"
 
     def _was_restarted(self, name: str) -> bool:
-        """Whether a program was stopped during the check, and runs now."""
+        """Whether a program was stopped when the check began, and runs now. It was not asked, so its silence proves
+        nothing."""
         return name in self._observations.skipped and self._processes.get(name) == "running"
 
     def _has_returned(self, name: str, voters: Mapping[str, Voter]) -> bool:
@@ -130,7 +140,11 @@ class _Assessment:
         return self._observations.broker
 
     def _loses_writes(self) -> bool:
-        """A broker that hears the coordinator sends it every write, but may get a read answered through a follower."""
+        """Whether the link from the broker to the coordinator is cut in that direction only.
+
+        The broker still gets the coordinator's heartbeats, so it sends every write there, and the write is lost. Our
+        confirmation does not show that, because the broker can get it through a follower.
+        """
         name = self._coordinator.name if self._coordinator else ""
         return ("broker", name) in self._report.cuts and (name, "broker") not in self._report.cuts
 
@@ -141,6 +155,7 @@ class _Assessment:
         return not is_listed and (name in self._statuses or self._is_only_heard(name))
 
     def _is_blocked(self, name: str, role: str) -> bool:
+        """Whether an injected fault cuts the messages from a server to the proxy or the reference."""
         return (name, role) in self._report.cuts and name in self._processes
 
     def _lacks_proxy(self, name: str) -> bool:
@@ -151,13 +166,15 @@ class _Assessment:
         return self._coordinator is not None and name in self._coordinator.without_proxy
 
     def _is_only_heard(self, name: str) -> bool:
-        """Whether only the coordinator's word shows that a voter runs, as for a prompt that reaches just the broker."""
+        """Whether we know only from the coordinator that a voter runs, because we reach no server's own port."""
         return not self._observations.reaches_server_ports and not self._was_restarted(name)
 
     # The service.
 
     def _confirmed_coordinator(self) -> ServerStatus | None:
-        """Return the newest status of the coordinator that a majority has confirmed, unless it has fallen since."""
+        """Return the newest status of the coordinator that a majority has confirmed. Return None if there was no
+        confirmation, or if later replies show that this server has lost its role or its majority, or that another has a
+        newer epoch."""
         if self._observations.confirmation is None:
             return None
         confirmed = self._observations.confirmation.status
@@ -169,6 +186,7 @@ class _Assessment:
 
     def _service(self) -> Service:
         if self._source is None:
+            # No server has answered. That proves nothing if most are waiting for slow disks, or one has just restarted.
             running_names = [name for name in self._voter_names if not self._is_stopped(name)]
             is_writing = 2 * sum(map(self._has_slow_disk, running_names)) > len(self._voter_names)
             return "unknown" if is_writing or any(map(self._was_restarted, running_names)) else "silent"
@@ -185,7 +203,8 @@ class _Assessment:
         return self._service_without_coordinator()
 
     def _may_lead(self, name: str) -> bool:
-        """Whether a server reaches a majority, as far as the stops and the cuts go that the supervisor knows of."""
+        """Whether a server could be the coordinator: it runs, and reaches a majority, judging only by the stopped
+        programs and the cut links that the supervisor reports."""
         followers = [other for other in self._voter_names if not self._is_stopped(other)]
         count = sum(not self._links.is_cut(name, other) for other in followers)
         return not self._is_stopped(name) and 2 * count > len(self._voter_names)
@@ -194,6 +213,11 @@ class _Assessment:
         return bool(status.hears_coordinator) and not status.lacks_quorum and self._may_lead(status.coordinator)
 
     def _service_without_coordinator(self) -> Service:
+        """Tell an election from a missing majority, when no server believes in a coordinator.
+
+        A voter is *refusing* if it has noticed that it reaches no majority, or is blank. The others that answer are
+        *hopeful*: they may still elect a coordinator. A hopeful majority means an election.
+        """
         total = len(self._voter_names)
         statuses = [self._statuses[name] for name in self._voter_names if name in self._statuses]
         refusing_count = sum(status.lacks_quorum is True or status.role == "learner" for status in statuses)
@@ -208,6 +232,8 @@ class _Assessment:
         return "no_quorum" if not hopeful_count or 2 * refusing_count >= total else "unknown"
 
     def _reachable_count(self) -> int | None:
+        """Return how many voters answer us, or else how many run. Return None if they are a majority, because their
+        number then does not explain why writes are refused."""
         total = len(self._voter_names)
         if self._observations.reaches_server_ports:
             count = sum(name in self._statuses or self._was_restarted(name) for name in self._voter_names)
@@ -222,7 +248,8 @@ class _Assessment:
         return self._observations.reaches_server_ports and 2 * count > len(self._voter_names)
 
     def _witness_of_lost_data(self) -> ServerStatus | None:
-        """Return a server that knows that half of the voters have lost their data; the best is one that has a log."""
+        """Return a server that knows that at least half of the voters have lost their data, or None. Prefer the one
+        with the longest log, from which the user can recover the chat."""
         witnesses = [
             status for status in self._statuses.values() if status.has_lost_majority or _is_blank_among_blank(status)
         ]
@@ -231,6 +258,7 @@ class _Assessment:
     # The voters.
 
     def _voter(self, name: str, service: Service) -> Voter:
+        """Combine what the supervisor, the coordinator and the voter itself say about one voter."""
         process = self._processes.get(name, "running")
         status = self._statuses.get(name)
         is_blank = status is not None and status.role == "learner"
@@ -244,32 +272,45 @@ class _Assessment:
         copy = (coordinator.copies or {}).get(name)
         state = process if process != "running" else self._state_of_follower(name, copy, coordinator)
         silent = copy.silent if copy else None
-        if is_blank or name in coordinator.learners:  # the coordinator's figure is about the former disk
+        # The coordinator's `behind` is about the voter's former disk, so we show none.
+        if is_blank or name in coordinator.learners:
             return Voter(state, None, silent, is_rejoining=name in coordinator.learners)
         has_replied = copy is not None and copy.behind is not None
+        # The coordinator's `behind` dates from the voter's last reply, and the disk may have been wiped since. So we
+        # use it only if the voter has answered us or the coordinator during this check.
         is_disk_seen = status is not None or (state == "alive" and self._has_just_replied(name, copy, coordinator))
         behind = copy.behind if copy and is_disk_seen else None
         has_data = has_data or (state == "alive" and behind is not None)
         if behind and state == "cut_off" and status and (status.last or 0) > (coordinator.last or 0) - behind:
-            behind = None  # it has more than it could confirm
+            # Its own log is longer than the coordinator knows, because its acknowledgements were lost.
+            behind = None
         if behind is None and state == "alive" and status and status.last is not None and coordinator.last:
-            behind = max(0, coordinator.last - status.last) or None  # equal lengths do not prove equal logs
+            # Compare the lengths instead. Equal lengths do not prove equal logs, so 0 becomes "unknown".
+            behind = max(0, coordinator.last - status.last) or None
         return Voter(state, behind, silent, has_replied=has_replied, has_data=has_data)
 
     def _has_just_replied(self, name: str, copy: Copy | None, coordinator: ServerStatus) -> bool:
-        """Whether a voter has answered the coordinator during the check. Its disk may have been wiped just before."""
+        """Whether a voter has answered the coordinator during the check."""
         if copy is None or self._was_restarted(name):
             return False
         return self._replied_at(copy, coordinator) > self._observations.first_confirmed_at
 
     def _has_outlived(self, name: str, copy: Copy, coordinator: ServerStatus) -> bool:
-        """Whether a voter has answered us since the coordinator lost it. Otherwise it may have ended meanwhile."""
+        """Whether a voter has answered us clearly later than it last answered the coordinator.
+
+        Only then is it running but cut off. Otherwise it may have answered both of us, and crashed right afterwards.
+        """
         return self._observations.statuses[name].time > self._replied_at(copy, coordinator) + HEARD_SECONDS
 
     def _replied_at(self, copy: Copy, coordinator: ServerStatus) -> float:
         return self._observations.statuses[coordinator.name].time - copy.silent
 
     def _state_of_follower(self, name: str, copy: Copy | None, coordinator: ServerStatus) -> VoterState:
+        """Return the state of a voter that is not known to be stopped, while there is a confirmed coordinator.
+
+        It is alive if the coordinator hears it. If the coordinator has lost it, it is cut off if there is another sign
+        of life, and otherwise unresponsive or down.
+        """
         status = self._statuses.get(name)
         if self._links.is_cut(name, coordinator.name):
             return "cut_off"
@@ -287,6 +328,7 @@ class _Assessment:
             return "cut_off" if copy and is_lost and self._has_outlived(name, copy, coordinator) else "unknown"
         if copy is None or not is_lost:
             return "unknown"
+        # The reference would have dropped a dead server by now, so this one still sends it heartbeats.
         if name in (self._observations.listed or ()) and copy.silent > UNLISTED_SECONDS:
             return "cut_off"
         return self._state_of_silent(name)
@@ -298,15 +340,18 @@ class _Assessment:
             if service == "electing" and not self._may_lead(name):
                 return "cut_off"
             if service == "no_quorum" and self._is_majority_answering():
-                return "cut_off"  # so its members do not reach each other
+                # A majority answers us and still has no quorum, so the voters do not reach each other.
+                return "cut_off"
             believers = [other for other, status in self._statuses.items() if self._believes_in_coordinator(status)]
             may_be_cut_off = bool(believers) and name not in believers
             return "unknown" if may_be_cut_off else "alive"
-        # A voter that the reference does not list may be working with others, out of the broker's reach.
+        # If we reach no server's port, this voter's silence proves nothing: it may be working with others, out of the
+        # broker's reach.
         return self._state_of_silent(name) if self._observations.reaches_server_ports else "unknown"
 
     def _state_of_silent(self, name: str) -> VoterState:
-        """Silence shows no end: an unplugged machine is as silent as a dead one."""
+        """Return the state of a voter that answers nobody. It is `down` only if the supervisor knows why it stopped,
+        because an unplugged machine is as silent as a dead one."""
         if name in self._report.stops:
             return "down"
         might_answer = self._observations.reaches_server_ports and name in self._observations.unasked
@@ -315,7 +360,8 @@ class _Assessment:
     # The other servers.
 
     def _learner_names(self) -> list[str]:
-        """Only the coordinator knows the learners, and it forgets one that is silent."""
+        """Return the learners, from every source that we have. The coordinator's list is not enough, because it forgets
+        a silent learner, which we still want to show."""
         admitted_names = self._coordinator.learners if self._coordinator else ()
         self_reported = [name for name, status in self._statuses.items() if status.role == "learner"]
         former_members = self._observations.known_members.intersection(self._observations.listed or ())
@@ -337,7 +383,9 @@ class _Assessment:
         return "alive" if is_admitted or name in self._processes else "unknown"
 
     def _is_external(self, name: str, member_names: Collection[str]) -> bool:
-        """A member that has just stopped is still listed."""
+        """Whether a server on the reference's list is no member of the cluster. That needs a coordinator's list of
+        members. A member that has just stopped or was removed stays on the reference's list for some seconds, and is
+        not external."""
         is_known = name in member_names or name in self._report.removed or name in self._report.stops
         return self._coordinator is not None and not is_known
 
@@ -352,6 +400,8 @@ class _Assessment:
         return tuple(tuple(side) for side in (working_side, *other_sides) if side)
 
     def _contact_count(self, voters: Mapping[str, Voter], service: Service) -> int | None:
+        """Return how many voters work together, or could. Return None if that is unknown, or would contradict
+        `service`."""
         counting_names = [name for name, voter in voters.items() if voter.counts]
         if service == "working":  # a majority has confirmed the coordinator, whatever is known of its members
             return max(len(counting_names), len(voters) // 2 + 1)
@@ -378,7 +428,7 @@ class _Assessment:
         return self._report.disk_delays.get(name, 0.0) >= SLOW_DISK_SECONDS
 
     def _slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
-        """Return the voters with a slow disk, unless the others are a majority."""
+        """Return the voters with a slow disk, unless the others are a majority, which can commit without them."""
         usable_names = [
             name for name, voter in voters.items() if not self._is_stopped(name) and voter.state != "cut_off"
         ]
@@ -387,8 +437,11 @@ class _Assessment:
 
 
 def _current_processes(observations: Observations, processes: Processes | None) -> dict[str, ProcessState]:
-    """Return the supervisor's report, without the servers that have answered although it calls them stopped, and did so
-    after a request that was sent later than that report."""
+    """Return the state of each program, according to the supervisor.
+
+    The supervisor's report may be older than the check. A server that has answered the check then counts as running,
+    even if the report calls it stopped.
+    """
     if processes is None:
         return {}
     if (processes.position, processes.time) >= (observations.position, observations.began_at):
@@ -397,6 +450,8 @@ def _current_processes(observations: Observations, processes: Processes | None) 
 
 
 def _recency(status: ServerStatus) -> tuple[bool, int, int]:
+    """Order statuses by how much their servers know: Coreto's before external ones, then by epoch, then by length of
+    the log."""
     return bool(status.voters), status.epoch or 0, status.last or 0
 
 

@@ -1,11 +1,17 @@
-"""One check of a cluster: whom to ask, and when the replies are enough.
+"""One health check of a cluster: decides whom to ask, and when the replies are enough. `assess` interprets them, and
+`client.cluster_checker` has the sockets.
 
-The check asks at once: the broker for a *linear* status, which the coordinator sends only after a majority has
-confirmed it (ReadIndex; nothing is written), the reference for its list, and each member at its own port. In a healthy
-cluster that takes one round trip. Otherwise it repeats its questions, because much of what looks like a fault ends
-within a second: a server that has just started has no contact with the coordinator yet.
+A check begins with three kinds of *questions*, all at once:
 
-A state that the previous check found too needs no such wait, so a lasting fault costs little.
+- It asks the broker for a status of the level `linear`. Only the coordinator answers that, and only after a majority
+  has confirmed that it still coordinates (Raft's ReadIndex). So this *confirmation* shows that writes would work,
+  although nothing is written.
+- It asks the reference for its list of live servers.
+- It asks each voter for its status, at the voter's own port.
+
+In a healthy cluster that takes one round trip. Otherwise the check repeats its questions for a while, because much of
+what looks like a fault ends within a second: a server that has just started has no contact with the coordinator yet. A
+state that the previous check found too (`Memory`) needs no such wait, so a lasting fault costs little.
 """
 
 from __future__ import annotations
@@ -25,19 +31,22 @@ from coreto.wire.server_list import ServerList, take_server_list
 CHECK_SECONDS_MAX = 2.5
 """Maximum duration of a check on a fast network."""
 SETTLE_SECONDS = 1.2
-"""A new fault is reported once it has lasted this long. A program that was silent before is awaited as long."""
+"""A check that sees a new fault goes on for this long, in case the fault ends by itself. This is also the usual wait
+for a silent program (see `_wait_for`)."""
 GLANCE_SECONDS = 0.1
-"""Wait for a voter that was silent before, if the coordinator reports on it. Also the wait for the broker's first reply
-before the servers are asked for a confirmation directly."""
+"""A short wait, in which a healthy program answers. After it, the check tries other ways: it asks the servers for a
+confirmation without the broker, and a silent voter at its other address."""
 ROUND_SECONDS = 0.3
 """Seconds until an answered question is asked again."""
 RESEND_SECONDS = 1.0
 """Seconds until an unanswered question is asked again."""
 FRESH_SECONDS = 1.5
-"""A status counts for this long."""
+"""A status that is older than this many seconds is left out of the observations."""
 SEARCHES_MAX = 16
-"""Maximum immediate repeats of a linear request. A server before 0.7.0 answers it itself, whatever its role."""
+"""Maximum immediate repeats of the request for a confirmation. A follower of a release before 0.7.0 answers it itself,
+so we repeat it until the broker happens to pick the coordinator."""
 VOTERS_ASKED_MAX = 16
+"""Maximum voters, and maximum learners, that one check asks at their own ports."""
 
 BROKER, REFERENCE = "broker", "reference"
 _OUTAGES = ("no_quorum", "no_coordinator")
@@ -52,7 +61,8 @@ class Question(NamedTuple):
     """The address of that server."""
     is_linear: bool = False
     is_ping: bool = False
-    """Whether it is a request that the broker refuses by itself, without waiting for a server."""
+    """Whether it is a deliberately invalid request. The broker refuses it by itself, so its reply shows that the broker
+    runs even if no server does."""
 
 
 _CONFIRM = Question(BROKER, is_linear=True)
@@ -100,9 +110,11 @@ class ClusterCheck:
         self._known_voters = tuple(memory.state.voters or self._addresses)
         states = processes.states if processes else {}
         self._skipped = frozenset(name for name, state in states.items() if state != "running")
+        """The programs that are not asked, because the supervisor reports them as stopped."""
         self._asked_at: dict[Question, float] = {}
         self._unanswered: set[Question] = set()
         self._answering: set[str] = set()
+        """The targets that have answered at least once in this check."""
         self._searches_left = SEARCHES_MAX
         self._statuses: dict[str, Observation] = {}
         self._confirmation: Observation | None = None
@@ -112,7 +124,7 @@ class ClusterCheck:
         self._is_external = False
         self._ticked_at = now
         self._rejoining = _rejoining_names(memory.state)
-        """The voters that this check or the previous one has seen with another disk."""
+        """The voters that this check or the previous one has seen with a new disk, which does not vote yet."""
         self.has_proxy: bool | None = None
         """Set by the driver."""
         self.server_list: ServerList | None = None
@@ -159,6 +171,7 @@ class ClusterCheck:
             self._first_confirmed_at = min(self._first_confirmed_at, now)
         elif question == _CONFIRM and self._confirmation is None and self._searches_left:
             self._searches_left -= 1
+            # A follower has answered in place of the coordinator. Make the question due again at once.
             self._asked_at[question] = -inf
         if server_list is not None and (self.server_list is None or status.is_coordinator):
             self.server_list = server_list
@@ -173,6 +186,7 @@ class ClusterCheck:
             self._broker = "unconfirmed"
 
     def _enter_cluster(self, cluster: str) -> None:
+        """Make `cluster` the one that is checked, and drop the replies from servers of any other."""
         self._cluster = cluster
         self._statuses = {name: seen for name, seen in self._statuses.items() if seen.status.cluster == cluster}
         if self._confirmation is not None and self._confirmation.status.cluster != cluster:
@@ -231,6 +245,12 @@ class ClusterCheck:
         return Memory(self.state, silent, addresses, members.intersection(self._listed or members))
 
     def _questions(self, now: float) -> list[Question]:
+        """Return all questions that matter at this point, whether or not they are due.
+
+        If the broker brings no confirmation quickly, either the broker or the servers are at fault. To tell which, we
+        also ask the broker for any server's status, and a server for the confirmation. If the broker stays silent, we
+        ping it.
+        """
         questions = [_LIST] if self._is_external else [_CONFIRM, _LIST, *self._questions_for_voters()]
         is_confirmed = self.state.service == "working" and self._broker == "works"
         is_overdue = (
@@ -243,6 +263,11 @@ class ClusterCheck:
         return [question for question in questions if question.target not in self._skipped]
 
     def _questions_for_voters(self) -> list[Question]:
+        """Return a question for each address at which a server may be.
+
+        A voter is first asked at the address that the servers know. If it does not answer there, it may have moved, so
+        the reference's address is tried too.
+        """
         is_overdue = self._ticked_at - self._began_at >= GLANCE_SECONDS
         questions = []
         for name in list(self.state.voters)[:VOTERS_ASKED_MAX]:
@@ -259,13 +284,16 @@ class ClusterCheck:
         return list(dict.fromkeys(questions))
 
     def _questions_for_learners(self) -> list[Question]:
-        """A class may have dozens of learners and as many prompts, so only a check with a supervisor asks them."""
+        """Return a question for each learner, but only in a check that has a supervisor's report. A class may have
+        dozens of learners and as many prompts, and each prompt would otherwise ask each learner."""
         names = list(self.state.learners)[:VOTERS_ASKED_MAX] if self._processes is not None else []
         addresses = {name: self._listed_addresses.get(name) or self._own_servers.get(name) for name in names}
         return [Question(name, address) for name, address in addresses.items() if address]
 
     def _direct_confirmation(self) -> list[Question]:
-        """Return a linear request for the coordinator's own port, or else for a follower, which forwards it."""
+        """Return a request for a confirmation that bypasses the broker, if a server that hears a coordinator has
+        answered. It goes to the one with the newest epoch: the coordinator if possible, or else a follower, which
+        forwards it."""
         believers = [
             (status.epoch or 0, status.is_coordinator, question)
             for question in self._asked_at
@@ -276,7 +304,8 @@ class ClusterCheck:
         return [max(believers)[2]._replace(is_linear=True)] if believers else []
 
     def _is_unreachable(self, question: Question) -> bool:
-        """Whether a server has answered only at its other address."""
+        """Whether this question is unanswered, although the same server has answered another one, as at another
+        address."""
         return question in self._unanswered and any(
             other.target == question.target and other not in self._unanswered for other in self._asked_at
         )
@@ -289,7 +318,8 @@ class ClusterCheck:
         return self._asked_at.get(question, -inf) + pause
 
     def _awaits_figures(self) -> bool:
-        """Whether a voter that only the coordinator hears has yet to answer it during this check."""
+        """Whether we cannot say yet how far some live voter is behind. For a voter whose port we do not reach, we trust
+        the coordinator's figure only after the voter has answered the coordinator during this check."""
         return any(
             voter.state == "alive" and voter.has_replied and voter.behind is None
             for voter in self.state.voters.values()
@@ -304,6 +334,11 @@ class ClusterCheck:
         return max([self._time_to_settle(), *waits])
 
     def _wait_for(self, target: str) -> float:
+        """Return how long to wait for a target that has not answered; infinity means the whole check.
+
+        The wait is shorter if the target was silent in the previous check too, and if it is a server while the service
+        works, because the coordinator then reports on it. A learner gets the shortest wait.
+        """
         was_silent = target in self._former.silent
         if target in self.state.learners:
             return GLANCE_SECONDS
@@ -312,6 +347,13 @@ class ClusterCheck:
         return SETTLE_SECONDS if was_silent else inf
 
     def _time_to_settle(self) -> float:
+        """Return for how many seconds the check must run before its present state may be reported.
+
+        - 0 if the state is healthy, is explained by programs that the supervisor has stopped, or equals the previous
+          one.
+        - `SETTLE_SECONDS` for a new fault, which may end by itself.
+        - Infinity, which means the whole check, while something is still unknown.
+        """
         state = self.state
         if self._is_external:
             return 0.0
@@ -324,7 +366,9 @@ class ClusterCheck:
         is_same = _outline(state) == _outline(self._former.state)
         if state.service == "unknown" or (state.service == "working" and state.broker == "unconfirmed"):
             return inf
-        if not self._rejoining <= state.voters.keys():  # the former disk has lost its vote, and the new one is next
+        # A replaced disk takes two changes of the voters. The first has removed the server, so wait for the second,
+        # which adds it again.
+        if not self._rejoining <= state.voters.keys():
             return inf
         if "unknown" in voter_states and state.service == "working":
             return SETTLE_SECONDS + self._allowance if is_same else inf

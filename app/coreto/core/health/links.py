@@ -1,4 +1,9 @@
-"""What follows from the links that are known to be cut: who reaches whom, and which failures a majority survives."""
+"""Computes what follows from the network links that are known to be cut: who reaches whom, and how many more failures a
+majority survives. `assess` uses it with the cuts that were injected, such as those of `/partition`.
+
+A coordinator must reach a majority directly, because servers relay no messages. For example, if only the link between
+s1 and s2 is cut, s3 still reaches all three. But if s3 fails too, nobody reaches a majority.
+"""
 
 from __future__ import annotations
 
@@ -6,11 +11,12 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import combinations
 
 SEARCHED_VOTERS_MAX = 9
-"""With more voters, `spare_count` does not try every set of failures."""
+"""With more voters and a cut link, trying every set of failures would take too long, and `spare_count` returns 0."""
 
 
 class Links:
-    """A link works only in both directions, because every message between servers needs its reply."""
+    """The links between servers. One that is cut in one direction counts as cut, because every message needs its
+    reply."""
 
     def __init__(self, cuts: Iterable[tuple[str, str]]) -> None:
         self._cuts = {frozenset(cut) for cut in cuts}
@@ -19,14 +25,16 @@ class Links:
         return frozenset((name, other)) in self._cuts
 
     def has_cut(self, names: Collection[str]) -> bool:
+        """Whether a link between two of these servers is cut."""
         return any(cut <= set(names) for cut in self._cuts)
 
     def contact_count(self, voters: Collection[str]) -> int:
-        """Return how many of these voters one of them reaches, itself included. Servers relay no votes."""
+        """Return how many of these voters the best connected of them reaches, itself included."""
         return max((sum(not self.is_cut(name, other) for other in voters) for name in voters), default=0)
 
     def spare_count(self, voters: Collection[str], majority: int) -> int:
-        """Return how many of these voters may fail, whichever they are, and leave one that reaches a majority."""
+        """Return how many of these voters may fail, whichever they are, so that a remaining one still reaches
+        `majority` voters."""
         surplus = max(0, len(voters) - majority)
         if not self.has_cut(voters):
             return surplus
@@ -39,8 +47,11 @@ class Links:
         return surplus
 
     def sides(self, voters: Sequence[str], learners: Sequence[str]) -> list[list[str]]:
-        """Return the groups that are linked among themselves, the one with most voters first. A learner relays nothing,
-        so it joins no two groups."""
+        """Return the sides of a partition, the one with most voters first.
+
+        Two voters are on one side if a chain of working links between voters connects them. A learner is put on the
+        first side that has a voter which it reaches, or else on a side of its own. It never joins two sides.
+        """
         sides: list[list[str]] = []
         for name in voters:
             linked_sides = [side for side in sides if self._reaches(name, side)]

@@ -1,7 +1,8 @@
-"""What a check of the cluster has seen, before any conclusion.
+"""What a check of the cluster has seen, before any conclusion. `check` collects it, and `assess` interprets it.
 
-`read_status` is the only reader of a reply to `status` for this purpose. The reply may come from an older server or a
-student's, so a field that is missing or has another type becomes None or empty, and never zero.
+There are two sources: the programs' replies (`Observations`), and the supervisor's report on what it runs
+(`Processes`). `read_status` decodes a server's reply to the request `status`. The reply may come from an older server
+or a student's, so a field that is missing or has another type becomes None or empty, and never zero.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ import msgspec
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
 
 ProcessState = Literal["running", "paused", "killed", "down"]
+"""What the supervisor knows of a program. `paused` and `killed` are injected faults; `down` means that it stopped by
+itself."""
 NAMES_MAX = 256
 """Maximum names that are read from one list of a reply."""
 
@@ -47,14 +50,18 @@ class ServerStatus(msgspec.Struct, frozen=True):
     copies: Mapping[str, Copy] | None = None
     """None unless it is an established coordinator."""
     lost_disks: tuple[str, ...] = ()
+    """The voters that have returned with a blank disk, and are not replaced yet."""
     has_lost_majority: bool = False
+    """Whether so many voters have lost their disks that the others are no majority."""
     false_announcement: str = ""
     """A server that was announced as the coordinator, although a majority elected another."""
     reaches_proxy: bool | None = None
     without_proxy: tuple[str, ...] = ()
     """The voters that have told this coordinator that they cannot reach the proxy."""
     is_closed: bool = False
+    """Whether the teacher has closed the class, so that nobody else can write."""
     has_name_requests: bool = False
+    """Whether somebody waits for the teacher to give them a protected name."""
     commit: int | None = None
     rank: int | None = None
 
@@ -76,7 +83,7 @@ class Processes(msgspec.Struct, frozen=True):
     time: float
     states: Mapping[str, ProcessState]
     position: int = 0
-    """Orders reports and checks: see `Observations.position`."""
+    """Says whether this report was requested before or after a check began: see `Observations.position`."""
     servers: tuple[str, ...] = ()
     """Those of the programs that are servers."""
     removed: tuple[str, ...] = ()
@@ -92,8 +99,14 @@ class Processes(msgspec.Struct, frozen=True):
 
 
 BrokerPath = Literal["works", "refuses", "unconfirmed", "stranded", "silent"]
-"""What became of a request through the broker that needs a majority. `unconfirmed`: no reply to that request, although
-the broker passes others on. `stranded`: only the broker's own replies arrive, and none from a server."""
+"""What became of a request through the broker that only a coordinator with a majority can answer:
+
+- `works`: it was answered.
+- `refuses`: the reply says that there is no coordinator or no majority.
+- `unconfirmed`: it got no reply, although the broker passes other requests on.
+- `stranded`: only the broker's own replies arrive, and none from a server.
+- `silent`: nothing arrives from the broker.
+"""
 
 
 class Observations(msgspec.Struct, frozen=True):
@@ -105,7 +118,8 @@ class Observations(msgspec.Struct, frozen=True):
     confirmation: Observation | None = None
     """The newest status that a coordinator sent after a majority had confirmed it."""
     first_confirmed_at: float = -inf
-    """When the first such status arrived. What the coordinator hears after that was sent during the check."""
+    """When the first such status arrived. A voter that has answered the coordinator after this time was running during
+    the check."""
     reaches_server_ports: bool = False
     """Whether any server has answered at its own port. If none has, a server's silence there says nothing."""
     broker: BrokerPath = "silent"
@@ -124,8 +138,9 @@ class Observations(msgspec.Struct, frozen=True):
     silent_learners: frozenset[str] = frozenset()
     """The learners that were asked in this check and in the previous one, and have answered neither."""
     position: int = 0
-    """A program numbers its checks and its requests to the supervisor as they begin. Two readings of a coarse clock
-    may be equal, so their times order them only where there are no such numbers."""
+    """A counter that the checking program raises whenever it begins a check or asks the supervisor. If the two
+    contradict each other, the one with the higher number is newer. Times would not always tell, because two readings of
+    a coarse clock may be equal. They decide only if the numbers are equal."""
 
 
 def read_status(data: Mapping[str, Any]) -> ServerStatus:
@@ -157,6 +172,8 @@ def read_status(data: Mapping[str, Any]) -> ServerStatus:
 
 
 def _copies(rows: object, last: int | None) -> dict[str, Copy] | None:
+    """Decode the coordinator's rows (name, entries behind, seconds of silence), one for each other voter. Return None
+    if the reply has no such list."""
     try:
         lags = msgspec.convert(rows, list[tuple[str, int, float]])
     except msgspec.ValidationError:
@@ -166,7 +183,8 @@ def _copies(rows: object, last: int | None) -> dict[str, Copy] | None:
         if name in copies:  # while a disk is being replaced, the old replica and the new one have one name
             copies[name] = Copy(None, min(silent, copies[name].silent))
         else:
-            # A new coordinator begins with a `match_index` of 0 for every voter, whatever its disk holds.
+            # Until a voter has acknowledged something, a new coordinator reports it as lacking the whole log, whatever
+            # its disk holds.
             is_known = last is not None and behind < last
             copies[name] = Copy(behind if is_known else None, silent)
     return copies

@@ -1,4 +1,8 @@
-"""The state of a cluster. What no observation shows is `unknown` or None, and never counts as zero or as healthy."""
+"""The result of a health check: `ClusterState`, which `assess` creates, and the prompt and the page show.
+
+What no observation shows is `unknown` or None, and never counts as zero or as healthy. "The service" is what the
+servers do together; a message also needs the broker, and `writes` takes that into account.
+"""
 
 from __future__ import annotations
 
@@ -38,15 +42,22 @@ Writes = Literal["stored", "slow", "unsent", "misrouted", "waiting", "refused", 
 """
 
 Condition = Literal["healthy", "degraded", "unsent", "misrouted", "electing", "refused", "silent", "unknown"]
-"""The whole state in one word."""
+"""The whole state in one word. `healthy` and `degraded` both mean that messages are stored; `degraded` adds that
+something else has a fault. `unsent`, `misrouted` and `refused` are as in `Writes`, and `electing` and `silent` as in
+`Service`."""
 
 BEHIND_MAX = 2_000
-"""A voter that lacks more log entries than this has a fault."""
+"""A voter that lacks more log entries than this makes the cluster `degraded`."""
 
 VoterState = Literal["alive", "cut_off", "unresponsive", "down", "killed", "paused", "unknown"]
-"""`cut_off`: it runs, but has no contact with the coordinator, or with enough voters to elect one.
-`unresponsive`: it answers nobody; it may have ended, hang, or be unplugged.
-`down`: the supervisor knows that it has stopped by itself."""
+"""The state of one server:
+
+- `alive`: it runs, and is in contact with the others.
+- `cut_off`: it runs, but has no contact with the coordinator, or with enough voters to elect one.
+- `unresponsive`: it answers nobody; it may have ended, hang, or be unplugged.
+- `down`: the supervisor knows that it has stopped by itself.
+- `killed`, `paused`: the supervisor has stopped it, as an injected fault.
+"""
 
 
 def epoch_name(number: int | None, coordinator: str) -> str:
@@ -98,15 +109,19 @@ class ClusterState(msgspec.Struct, frozen=True):
     listed: tuple[str, ...] = ()
     """The names on the reference's list."""
     cut_from_proxy: tuple[str, ...] = ()
+    """The live voters whose messages do not reach the proxy, although it runs."""
     cut_from_reference: tuple[str, ...] = ()
-    """The live voters whose messages do not reach that role, although it runs."""
+    """The same for the reference."""
     lost_disks: tuple[str, ...] = ()
+    """With `lost_data`: the voters that have returned with a blank disk."""
     survivor: str = ""
     """With `lost_data`: a server that still has the log, and knows that no majority has."""
     false_announcement: str = ""
+    """The name of a server that was announced as the coordinator, although a majority elected another."""
     is_closed: bool | None = None
     """Whether only the teacher can write."""
     has_name_requests: bool = False
+    """Whether somebody waits for the teacher to give them a protected name."""
     learners: Mapping[str, VoterState] = {}
     external: tuple[str, ...] = ()
     """The listed servers that are known to be no members, such as those that students wrote."""
@@ -125,7 +140,8 @@ class ClusterState(msgspec.Struct, frozen=True):
     spare_count: int | None = None
     """While the service is `working`: how many more servers may fail, whichever they are."""
     is_margin_exact: bool = False
-    """Whether any further failure ends the majority. With a cut link, that depends on the server that fails."""
+    """Whether one failure more than `spare_count` stops the service, whichever server fails. False if a link is cut, or
+    a voter's state is unknown: then it depends on the server."""
     slow_disks: tuple[str, ...] = ()
     """The voters whose disks make every write so slow that it may time out."""
     warnings: tuple[AddressChanged | DiskRoom | StreamTrouble, ...] = ()
@@ -139,9 +155,11 @@ class ClusterState(msgspec.Struct, frozen=True):
     def stream_failure(self) -> StreamTrouble | None:
         """The problem with the NATS stream that keeps the servers from storing anything, if there is one."""
         for warning in self.warnings:
+            # An incomplete stream has lost old messages, but still stores new ones.
             if not isinstance(warning, StreamTrouble) or warning.reason == "stream_incomplete":
                 continue
-            # Servers would elect a coordinator at once, if they could use the stream.
+            # The problem stops all writes if it is the coordinator's. If there is no coordinator, we take it for the
+            # cause, because a server that cannot read the stream does not run for election.
             if self.service in ("electing", "unknown") or warning.name == self.coordinator:
                 return warning
         return None
