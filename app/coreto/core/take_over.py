@@ -2,8 +2,8 @@
 
 In a lab, servers on several computers form one cluster. The *first machine* runs the broker, the proxy and the
 reference, and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on another one. Two
-people may do that at once, calls get lost, and the lost machine may return and believe that it is still the first. Yet
-the lab must end with one first machine, and so with one teacher.
+people may do that at once, messages get lost, and the lost machine may return and believe that it is still the first.
+Yet the lab must end with one first machine, and so with one teacher.
 
 There is no election. Each server stores the *description* of the machine that it follows (`FirstMachine`). In each
 *round*, a machine asks all servers for theirs, and *calls* those that must change. A first machine also sends its
@@ -17,8 +17,8 @@ For example, the first machine A has generation 1:
 
 `Claimant` runs in every `coreto up` of a lab, and `FirstMachineFollower` in every joined server; T1 to T8 are their
 rules in take-over.md. The join code is enough to *ask* a server whom it follows. But a *call* to follow another machine
-must prove the teacher's key, and that key *seals* descriptions: it signs them with an HMAC. So a student with the join
-code can neither move a server nor invent a successor.
+must prove the teacher's key, and only that key can *seal* a description, which means to sign it with an HMAC. So a
+student with the join code can neither move a server nor invent a successor.
 
 For a while two machines may both be first. That loses no message, because two brokers may serve one cluster
 (replication.md §7).

@@ -8,8 +8,11 @@ refusal is final only when every copy has been refused: until then, another copy
 limit passes after a copy of a write has been sent, the reply is `unknown`. With the default settings, a write that no
 server answers is sent at 0 s, 1.5 s and 3 s (`copy_after`), and gets `unknown` at 4.5 s (`broker_budget`).
 
-A server's connection is its *link*: the routing id that ZeroMQ gives it. A server's *incarnation* counts its starts.
-After a restart it does not answer the copies that were sent to it before.
+A *link* is ZeroMQ's routing id of a server's connection. A server's *incarnation* counts its starts; after a restart it
+does not answer the copies that it got before.
+
+The usual path of a write is `on_request`, `_accept_write`, `_send_copy` and `flush`. Its reply takes `on_answers`,
+`_on_answer` and `_complete`.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ The servers' half of this is `core.chat.deduplication`.
 
 A client must never see a state older than one it has already seen. So the broker remembers the highest log index that
 any reply has reflected, and sends it with each read as `min_index`. Before its last restart, the broker may have
-returned newer data than it knows of now. All of that data has lower log indexes than the id of the new session. So a
-read waits until the broker has this id, if it has the usual level `session` ("not older than was seen").
+returned newer data than it knows of now. All of that data has lower log indexes than the id of the new session. So
+reads of the usual level, `session`, wait until the broker has this id.
 """
 
 from __future__ import annotations

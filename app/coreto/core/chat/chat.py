@@ -69,8 +69,10 @@ class Chat:
         if not isinstance(body, Command):
             outcome = None
         elif body.kind == "open":
+            # A broker begins a session, in which it numbers its writes.
             outcome = self._deduplicator.register_session(index)
         else:
+            # This calls `_execute`, unless the command repeats an earlier one.
             outcome = self._deduplicator.apply(index, entry, body, self._execute)
         if index % FORGET_EVERY == 0:
             self._deduplicator.forget_expired_ids(index)

@@ -1,9 +1,9 @@
 """Executes each write at most once, however often it is in the log (replication.md §7).
 
-A write can be logged twice for two reasons. The broker sends several copies of it: these have the same `RequestKey`
-(session_id, seq, first_unanswered). Or the client makes several *attempts*: these have the same `id`. `session_id`
-names one run of the broker, `seq` numbers its writes, and `first_unanswered` is the lowest `seq` that it may still send
-again. The rules are tried in this order:
+A write can be logged twice for two reasons. The client may make several *attempts*: these have the same `id`. Or the
+broker may send several *copies* of one attempt: these have the same key (`RequestKey`). In that key, `session_id` names
+one run of the broker, and `seq` numbers its writes. With it comes `first_unanswered`, the lowest `seq` that the broker
+may still send again. The rules are tried in this order:
 
 1. The session is unknown, or an earlier command of it had a `first_unanswered` above this `seq`: ignore the command.
 2. A command with this key was applied: return its outcome.

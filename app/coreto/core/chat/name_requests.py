@@ -6,7 +6,8 @@ digits, which the device shows, so that the teacher can see whose request it is.
 until the teacher decides: `confirm` grants the request with these digits, and `admit` grants every request that is not
 *contested*. A request is contested if there is another one for the same name, or if the owner has written since.
 
-`time` is always that of a log entry when the table changes, so all servers agree on which requests have expired.
+The methods that change the table get their `time` from the log entry, so all servers agree on which requests have
+expired.
 """
 
 from __future__ import annotations

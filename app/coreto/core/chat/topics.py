@@ -1,7 +1,7 @@
 """Looks up users and channels.
 
-Both are *topics*: names to which messages are sent. So they share the table `topics`, whose keys are ("user", name) and
-("channel", name).
+Users and channels are both *topics*: names to which messages are sent. So they share the table `topics`, whose keys are
+("user", name) and ("channel", name).
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ For example, the cable of a remote broker is pulled, on a fast network:
            From now on the broker gets a probe every second (`_probe_broker_at`), until it answers one.
 
 Clients learn the servers' addresses beforehand: now and then a request asks for the list of servers, which comes with
-its reply. If the client knows the reference, each round of a search ends there, because it may list servers that are
-new.
+its reply. If the client knows the reference, it asks the reference at the end of each round, which may list new
+servers.
 """
 
 from __future__ import annotations

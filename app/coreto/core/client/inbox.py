@@ -190,6 +190,7 @@ class Inbox:
         """Deliver a page of the subscribed channel, and plan the next fetch."""
         previous_seq = topic.last_seq
         self._deliver(topic, page.messages)
+        # Report a new description of the channel, but not the one that it had when we subscribed.
         if topic.created and page.about != topic.about:
             self._deliveries.append(ChannelChange(topic.name, "topic", page.about, page.author))
         topic.created = page.created
@@ -337,7 +338,9 @@ class Inbox:
 
 def _is_stale(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
     """Whether a reply must be ignored, because the subscription has moved on since its fetch."""
-    has_start_changed = (fetch.after == LATEST) != (topic.last_seq == LATEST)  # only one of them knows where to begin
+    # A fetch for `LATEST` only finds out where to begin. Its reply is of no use once we know that, and no other reply
+    # is of use before.
+    has_start_changed = (fetch.after == LATEST) != (topic.last_seq == LATEST)
     is_for_other_position = has_start_changed or fetch.after > topic.last_seq
     is_for_other_channel = topic.created not in (fetch.created, page.created)
     is_older_than_last_reply = 0 < page.index < topic.complete_index

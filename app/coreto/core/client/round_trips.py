@@ -2,9 +2,9 @@
 
 Every fixed wait of a client is chosen for a fast network. On a slow one, the client adds some round trips to it. There
 are two estimates, for two kinds of wait. One kind ends with a search for another server. Ending it too early does no
-harm, so it uses the `median` round trip. The other kind ends with giving up, and too early that loses a message or
-reports a live role as down. So it uses the `worst` recent round trip, which includes the packets that TCP had to send
-again.
+harm, so it uses the `median` round trip. The other kind ends with giving up. Giving up too early loses a message, or
+reports a live role as down, so this kind uses the `worst` recent round trip, which includes the packets that TCP had to
+send again.
 """
 
 from __future__ import annotations

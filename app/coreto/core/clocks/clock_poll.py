@@ -5,8 +5,8 @@ between them, the error is at most half the round trip. So we ask a few times, a
 
 A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of 15.6
 ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
-reading of the other clock makes it too small, and early readings of ours make it too large. They never add up, so the
-error grows by the larger of the two steps.
+reading of the other clock makes the offset too small, and early readings of ours make it too large. They never add up,
+so the error grows by the larger of the two steps.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server of higher rank that
 returns starts as a follower. Once its log has kept up with the coordinator for the *handover delay*, it sends
-`HandoverRequest`. If the coordinator (the *source*) agrees, it calls the target its `successor`. The coordinator then
-accepts no new commands, waits until the target has its whole log on disk, and sends `TimeoutNow`. The target becomes a
-candidate, and the voters promise its epoch although their coordinator is alive.
+`HandoverRequest`. If the coordinator (the *source*) agrees, it accepts no new commands, waits until the target (its
+`successor`) has the whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise
+its epoch although their coordinator is alive.
 
 A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
 coordinator, and each time it finds no majority after a handover.

@@ -16,7 +16,8 @@ for good; if the new disk were lost too, the two intact servers would not be a m
     {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
 
 The coordinator also changes the voters by itself. It promotes learners while the cluster has fewer voters than it began
-with, and replaces a voter that has been silent for ten minutes. A person can do both with `promote` and `remove`.
+with, and replaces a voter that has been silent for ten minutes. A person can do both with `promote` and `remove`. Every
+automatic change begins in `_check_members`.
 """
 
 from __future__ import annotations

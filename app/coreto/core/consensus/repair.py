@@ -17,8 +17,8 @@ after it.
 
 The other servers remember how long our log was, and halt a server that returns with a shorter one, because its disk
 looks like an old copy (D6). But they compare lengths only within one epoch. So when we shorten our log, we also store a
-promise for a newer epoch. We choose the smallest possible one, so that it overtakes no real epoch but the one that we
-had promised.
+promise for a newer epoch. We choose the smallest possible one, so that we can still follow every coordinator of a later
+epoch.
 """
 
 from __future__ import annotations

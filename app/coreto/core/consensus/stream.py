@@ -185,6 +185,8 @@ class StreamReplica(Replica):
         return super().is_eligible and not self._is_unreadable
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
+        """Start a candidacy, unless we cannot read the stream. In that case stop our election timer;
+        `on_stream_problem` starts it again when the stream is back."""
         if self._is_unreadable:
             self._election.stop_pre_voting()
             return

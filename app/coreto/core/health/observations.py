@@ -180,7 +180,8 @@ def _copies(rows: object, last: int | None) -> dict[str, Copy] | None:
         return None
     copies: dict[str, Copy] = {}
     for name, behind, silent in lags:
-        if name in copies:  # while a disk is being replaced, the old replica and the new one have one name
+        # Up to release 0.5.0, the old and the new replica of a replaced disk could both be voters, under one name.
+        if name in copies:
             copies[name] = Copy(None, min(silent, copies[name].silent))
         else:
             # Until a voter has acknowledged something, a new coordinator reports it as lacking the whole log, whatever

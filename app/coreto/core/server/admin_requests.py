@@ -132,7 +132,7 @@ class AdminRequests:
             "cluster": self._identity.cluster,
             "genesis": initial_voters,  # those with which the cluster was formed
             "apply": APPLY_VERSION,
-            # While a disk is being replaced, the old replica and the new one are both voters, under one name.
+            # Up to release 0.5.0, a replaced disk could leave two voters with one name in the log. List the name once.
             "voters": list(dict.fromkeys(voter.name for voter in self._log.config.voters)),
             "learners": self._membership.learner_names(),
             "coordinator": self.coordinator_name(),

@@ -1,8 +1,8 @@
 """Halts a server whose tables differ from those of the majority (replication.md §10, N6).
 
 The same log must produce the same state on every server. So followers send their latest state hash with each reply to
-the coordinator. The coordinator finds the hash that a majority has (`StateHashes`), and sends this *agreed* hash with
-each APPEND, its message with entries or its heartbeat.
+the coordinator. The coordinator finds the hash that a majority has (`StateHashes`), and sends this *agreed* hash along
+with its entries and heartbeats (APPEND).
 
 A server with a different hash has applied an entry wrongly, because of a bug or faulty memory. It halts without
 changing its files. But a server that has copied its tables from another (a snapshot) is *unverified* until it has an

@@ -13,6 +13,15 @@ Two shortcuts save processor time (`TimerPause`); a first reading can skip every
 their acknowledgements are *routine* input, unless they change a role, an epoch or the voters. A *busy* server gets much
 routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server gets nothing but the same
 heartbeats, and skips the components that have no work.
+
+The other components, by what they do:
+
+    elections       `Election`, `Promiser`; `Follower` stores the coordinator's entries
+    members         `Joiner`, `Membership`; `HelloHandshake` proves that our disk is not an old copy
+    connections     `MessageFilter`, `PeerAddresses`, `Heartbeats` (to the broker and the reference)
+    disk            `DiskWriter`; `TableScrub` and `DivergenceCheck` find damaged or wrong tables
+    catching up     `SnapshotSender`, `SnapshotReceiver`
+    the rest        `Berkeley` (clocks), `Indexer` (search), `AdminRequests` (status), `StateReports` (journal)
 """
 
 from __future__ import annotations

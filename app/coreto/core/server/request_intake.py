@@ -1,9 +1,9 @@
 """Receives the requests of clients, and passes each to the component that answers it (replication.md §7).
 
 A request arrives in one of three ways: from the broker, from a follower that forwards it, or at the server's own port.
-In the first two cases it is dropped if the network has delivered it before (`DuplicateFilter`). It is also dropped if
-it was sent before this server restarted, because the filter has forgotten what arrived then. `AdminRequests` answers
-the requests about the server itself, and `RequestTable` those about the chat.
+In the first two cases it is dropped if the network has delivered it before (`DuplicateFilter`). Such a request is also
+dropped if it was sent before this server restarted, because the filter has forgotten what arrived then. `AdminRequests`
+answers the requests about the server itself, and `RequestTable` those about the chat.
 """
 
 from __future__ import annotations
