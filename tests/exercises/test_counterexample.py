@@ -5,6 +5,7 @@ import re
 from collections import Counter
 from copy import copy
 from functools import cache
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 
@@ -155,7 +156,7 @@ class Truth:
     def rows(self):
         """Yield each step of the terminal's diagram with its first line, its lanes and its further lines."""
         for block in re.split(r"\n(?=[! ] *\d+ +\d+\.\d{3}  )", "\n".join(draw(self.told, 0)))[1:]:
-            first, *rest = (line for line in block.split("\n") if "⋮" not in line and "═══" not in line)
+            first, *rest = (line for line in block.split("\n") if line and "⋮" not in line and "═══" not in line)
             mark, number, time, drawing = re.fullmatch(r"([! ]) *(\d+) +(\d+\.\d{3})  (.*)", first).groups()
             width = LANE_WIDTH * len(self.nodes)
             step = self.shown[int(number) - 1]
@@ -447,10 +448,13 @@ def test_endless_election_is_shown_as_one_round_that_passes_the_faulty_line():
     assert sum("after the round: epoch = " in sentence for sentence in notes(truth.run)) == 3
 
 
-def test_long_diagram_leaves_out_no_single_step():
-    gaps = re.findall(r"⋮ steps (\d+) to (\d+)", "\n".join(draw(truth_of("forgotten promise").told, 0)))
-    assert gaps
-    assert all(first != last for first, last in gaps)
+def test_long_diagram_marks_each_gap_and_says_where_all_steps_are():
+    told = truth_of("forgotten promise").told
+    *rows, hint = draw(told, 0)
+    numbers = [int(match[1]) for row in rows if (match := re.match(r"[! ] *(\d+) +\d+\.\d{3}  ", row))]
+    gap_count = sum(later > earlier + 1 for earlier, later in pairwise([0, *numbers]))
+    assert 0 < gap_count == sum("⋮" in row for row in rows)
+    assert hint.endswith(f"--page and --json have all {len(told)} steps.")
 
 
 def test_timers_are_named_as_in_the_code():

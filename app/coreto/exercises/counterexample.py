@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import groupby
+from typing import NamedTuple
 
 import msgspec
 
@@ -21,6 +22,7 @@ from coreto.exercises.judges.judge import call_text
 from coreto.exercises.node_driver import unpack
 from coreto.exercises.repetition import Loop
 from coreto.exercises.schedule import LinkEffect, LinkFault, Partition
+from coreto.exercises.story import Event
 from coreto.exercises.trace import (
     FAULT_KINDS,
     Action,
@@ -40,12 +42,14 @@ from coreto.texts.user_text import excerpt
 
 __all__ = [
     "SHORT_STEPS",
+    "ToldEvent",
     "ToldNode",
     "ToldStep",
     "has_untold_steps",
     "notes",
     "relevant_steps",
     "tell",
+    "tell_story",
     "timer_sentences",
 ]
 
@@ -91,9 +95,24 @@ class ToldStep(msgspec.Struct, frozen=True):
     repetitions: int = 0
     """In the round of a loop: how often this node passes these lines until the run ends. Otherwise 0."""
     lines: list[int] = []
-    """The lines of her file that the handler passed, each once and in order. Only for a missed goal or a flood."""
+    """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
     path: str = ""
     """Those two as a sentence, for the steps of a round, and the marked steps of a missed goal."""
+
+
+class ToldEvent(NamedTuple):
+    """One line of the story of a failure (`story.Event`), with the number that its step has in the diagram."""
+
+    number: int | None
+    """None if the step is no cause of the failure, such as a message that a node has ignored."""
+    line: int | None
+    sentence: str
+    is_decisive: bool
+
+
+def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
+    numbers = _numbers(run)
+    return [ToldEvent(numbers.get(event.step), event.line, event.sentence, event.is_decisive) for event in story]
 
 
 def has_untold_steps(run: Run) -> bool:
@@ -152,14 +171,15 @@ def timer_sentences(run: Run) -> Iterator[str]:
             )
 
 
-def tell(run: Run, node_count: int) -> list[ToldStep]:
-    """Describe the relevant steps of an inspected run that has failed."""
+def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
+    """Describe the relevant steps of an inspected run that has failed. However many they are, those of `story` stay."""
     assert run.failure is not None
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
     counts = loop.counts if loop else {}
     marked.update(loop.flooding_steps if loop else ())
     numbers = _numbers(run)
+    essential = {*marked, *counts, *(step for event in story for step in (event.step, event.step.cause))}
     remarks = _remarks(run, numbers)
     states = dict.fromkeys(range(1, node_count + 1), _STARTING)
     told_steps = []
@@ -172,7 +192,7 @@ def tell(run: Run, node_count: int) -> list[ToldStep]:
         if step not in numbers:
             continue
         is_in_middle = STEPS_MAX // 2 < numbers[step] <= len(numbers) - STEPS_MAX // 2
-        if is_in_middle and step not in marked and step not in counts and step.kind not in FAULT_KINDS:
+        if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
             continue
         told_step = ToldStep(
             number=numbers[step],
@@ -239,11 +259,7 @@ def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
 
 
 def _path_sentence(step: Step, count: int) -> str:
-    """Write consecutive lines as a range: 12-14, 31."""
-    groups = groupby(enumerate(step.lines), lambda pair: pair[1] - pair[0])
-    ranges = [[line for _index, line in group] for _offset, group in groups]
-    text = _short(", ".join(f"{lines[0]}-{lines[-1]}" if lines[1:] else str(lines[0]) for lines in ranges))
-    sentence = _("lines passed: {lines}", lines=text or "—")
+    sentence = _("lines passed: {lines}", lines=_short(step.line_ranges) or "—")
     return _("{lines} (this node's total: {count} times)", lines=sentence, count=count) if count > 1 else sentence
 
 

@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from coreto.exercises.causes import WHOLE_STEPS_MAX
-from coreto.exercises.counterexample import ToldStep
+from coreto.exercises.abridging import abridged
+from coreto.exercises.counterexample import ToldEvent, ToldStep
 from coreto.exercises.trace import StepKind
+from coreto.output.line_wrapping import wrap_text
 from coreto.texts import _
 
 LANE_WIDTH = 4
 MARGIN = " " * 13
 """Room for the number and the time of a step."""
 TEXT_WIDTH_MIN = 30
-FIRST_STEPS, LAST_STEPS = 15, 8
-"""Of a longer counterexample, the terminal shows the beginning, the end, the faults, the evidence and the round."""
-FAULT_KINDS = (StepKind.CRASH.value, StepKind.RESTART.value, StepKind.NETWORK.value)
 
 
-def draw(steps: list[ToldStep], columns: int) -> Iterator[str]:
+def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -> Iterator[str]:
     """Yield the lines of the diagram. Sentences are wrapped at `columns`, unless that is 0."""
     if not steps:
         return
@@ -27,37 +24,51 @@ def draw(steps: list[ToldStep], columns: int) -> Iterator[str]:
     yield (
         _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers).rstrip()
     )
-    if len(steps) > WHOLE_STEPS_MAX:
-        steps = _shortened(steps)
+    told_count = len(steps)
+    steps = abridged(steps, story)
     previous_number = 0
     first_of_round = next((step for step in steps if step.repetitions), None)
     for step in steps:
-        if step.number > previous_number + 1:
+        if step.number == previous_number + 2:
+            yield MARGIN + "⋮"
+        elif step.number > previous_number + 2:
             yield MARGIN + "⋮ " + _("steps {first} to {last}", first=previous_number + 1, last=step.number - 1)
         previous_number = step.number
         if step is first_of_round:
             yield MARGIN + "═══ " + _("one round of what repeats from here on") + " ═══"
         yield from _step_lines(step, columns)
+    if len(steps) < told_count:
+        yield ""
+        yield from wrap_text(
+            _("⋮ is left out here; --page and --json have all {count} steps.", count=told_count), columns
+        )
 
 
-def _shortened(steps: list[ToldStep]) -> list[ToldStep]:
-    way_in = [step for step in steps if not step.repetitions]
-    essential = [step for step in steps if step.is_evidence or step.repetitions or step.kind in FAULT_KINDS]
-    numbers = {step.number for step in way_in[:FIRST_STEPS] + essential + way_in[-LAST_STEPS:]}
-    # Leaving out a single step would save nothing.
-    return [step for step in steps if step.number in numbers or {step.number - 1, step.number + 1} <= numbers]
+def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
+    """Yield the lines of the story, each event with its step and its line in the learner's file."""
+    headings = _("step"), _("line")
+    rows = [(event.number or "", event.line or "", event.sentence) for event in story]
+    for number, line, sentence in [(*headings, _("what happened")), *rows] if rows else ():
+        lead = f"{number:>{len(headings[0])}}  {line:>{len(headings[1])}}  "
+        first, *others = wrap_text(sentence, _text_width(columns, len(lead)), "  ")
+        yield lead + first
+        yield from (" " * len(lead) + other for other in others)
+
+
+def _text_width(columns: int, used_columns: int) -> int:
+    return max(columns - used_columns, TEXT_WIDTH_MIN) if columns else 0
 
 
 def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
     idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
-    text_width = max(columns - len(MARGIN) - len(idle_lanes), TEXT_WIDTH_MIN) if columns else 10_000
+    text_width = _text_width(columns, len(MARGIN) + len(idle_lanes))
     sentence = step.sentence
     if step.cause is not None:
         sentence += " " + _("(from step {number})", number=step.cause)
-    texts = textwrap.wrap(sentence, text_width, subsequent_indent="    ")
+    texts = list(wrap_text(sentence, text_width, "    "))
     changes = ", ".join(f"{name} = {value}" for name, value in step.changes.items())
-    for detail in (changes, *step.actions, step.path):
-        texts += textwrap.wrap(detail, text_width, initial_indent="  ", subsequent_indent="    ")
+    for detail in filter(None, (changes, *step.actions, step.path)):
+        texts += wrap_text("  " + detail, text_width, "    ")
     mark = "!" if step.is_evidence else " "
     yield f"{mark}{step.number:>3} {step.time:6.3f}  {_lanes_with_event(step, idle_lanes)}{texts[0]}"
     for text in texts[1:]:

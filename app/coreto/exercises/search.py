@@ -10,6 +10,7 @@ from coreto.exercises.schedule import Schedule
 from coreto.exercises.shrinking import FailedRun, has_searched_enough, length_of, shrink
 from coreto.exercises.simulation import simulate
 from coreto.exercises.solution import Solution
+from coreto.exercises.story import ELECTION_RULES
 from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send
 from coreto.texts import _
 
@@ -116,8 +117,8 @@ class Search:
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None
-        may_loop = run.failure.is_late or run.failure.rule == FLOOD
-        failed_run = self.inspect(shrink(schedule, run.failure, self._run, len(run.steps)), is_traced=may_loop)
+        needs_lines = run.failure.is_late or run.failure.rule in (FLOOD, *ELECTION_RULES) or bool(run.failure.texts)
+        failed_run = self.inspect(shrink(schedule, run.failure, self._run, len(run.steps)), is_traced=needs_lines)
         if failed_run is None:
             raise _not_repeatable(self.solution)
         return failed_run

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import Enum
+from itertools import groupby
 from typing import Any, NamedTuple
 
 
@@ -101,6 +102,13 @@ class Step:
     """The lines of her file that the handler passed, each once and in order. Only a traced run records them."""
 
     @property
+    def line_ranges(self) -> str:
+        """`lines` as text, with consecutive lines as a range: 12-14, 31."""
+        groups = groupby(enumerate(self.lines), lambda pair: pair[1] - pair[0])
+        ranges = [[line for _index, line in group] for _offset, group in groups]
+        return ", ".join(f"{lines[0]}-{lines[-1]}" if lines[1:] else str(lines[0]) for lines in ranges)
+
+    @property
     def text(self) -> str | None:
         """The text that a client has posted in this step, if any."""
         return self.subject.get("text") if self.kind is StepKind.REQUEST else None
@@ -118,6 +126,8 @@ class Failure(NamedTuple):
     """The line in the learner's file, if one is to blame."""
     is_late: bool = False
     """Whether a goal was not met in time (liveness). Otherwise something wrong has happened (safety)."""
+    texts: tuple[str, ...] = ()
+    """The texts of a chat that the sentence is about: one that was lost or doubled, and one that took its place."""
 
 
 class Run(NamedTuple):

@@ -13,10 +13,11 @@ import msgspec
 from coreto.cli.printing import CountingLine, columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise
-from coreto.exercises.counterexample import ToldStep, notes, tell
-from coreto.exercises.drawing import draw
+from coreto.exercises.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
+from coreto.exercises.drawing import draw, draw_story
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_files import read_source
+from coreto.exercises.story import story_of
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.worker_pool import WorkerPool, default_jobs
 from coreto.output.line_wrapping import wrap_text
@@ -110,6 +111,7 @@ class _Session:
         self._failed_level: int | None = None
         self._failed_seed: int | None = None
         self._steps: list[ToldStep] = []
+        self._story: list[ToldEvent] = []
         self._notes: list[str] = []
 
     def test(self, pool: WorkerPool) -> None:
@@ -130,7 +132,9 @@ class _Session:
                 self._failed_seed = failed_run.schedule.seed
                 if not failed_run.run.steps:
                     return
-                self._steps = tell(failed_run.run, failed_run.schedule.node_count)
+                story = story_of(failed_run.run, self._source)
+                self._story = tell_story(failed_run.run, story)
+                self._steps = tell(failed_run.run, failed_run.schedule.node_count, story)
                 self._notes = notes(failed_run.run)
                 return
             self._print_progress(f"✓ {heading}")
@@ -176,12 +180,16 @@ class _Session:
             _print(_("To see every variable after each of these steps:"), "  " + page_command)
 
     def _print_diagram(self, verdict: list[str]) -> None:
-        diagram = list(draw(self._steps, columns(sys.stdout)))
+        diagram = list(draw(self._steps, columns(sys.stdout), self._story))
         _print("", *diagram, "")
         for sentence in self._notes:
             _print(*_wrap(sentence))
         if len(diagram) > SHORT_DIAGRAM_LINES:
-            _print("", *verdict, "")
+            _print("", *verdict)
+        if self._story:
+            _print("", *draw_story(self._story, columns(sys.stdout)))
+        if self._story or len(diagram) > SHORT_DIAGRAM_LINES:
+            _print("")
 
     def as_data(self) -> dict[str, object]:
         failure_data = None

@@ -91,7 +91,7 @@ class ChatJudge(Judge):
                         node=node,
                         chat=describe(self._chats.get(node, [])),
                     )
-                    return too_late("confirmed-text-missing", problem, confirmation)
+                    return too_late("confirmed-text-missing", problem, confirmation)._replace(texts=(text,))
         for request in self.requests:
             text = request.content["text"]
             if text not in self._confirmations:
@@ -120,9 +120,9 @@ class ChatJudge(Judge):
                     other=line.step.node,
                     other_text=line.text,
                 )
-                violation("chats-differ", sentence, line.step, step)
+                violation("chats-differ", sentence, line.step, step, texts=(line.text, text))
         elif any(line.text == text for line in self._lines):
             sentence = _('Node {node} shows "{text}" twice, but it was posted once.', node=step.node, text=text)
-            violation("text-twice", sentence, step)
+            violation("text-twice", sentence, step, texts=(text,))
         else:
             self._lines.append(_Line(text, step))

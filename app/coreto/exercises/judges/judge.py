@@ -108,8 +108,8 @@ class Judge:
         raise Misuse("report", sentence)
 
 
-def violation(rule: str, sentence: str, *evidence: Step) -> NoReturn:
-    raise FailureError(Failure(rule, sentence, evidence))
+def violation(rule: str, sentence: str, *evidence: Step, texts: tuple[str, ...] = ()) -> NoReturn:
+    raise FailureError(Failure(rule, sentence, evidence, texts=texts))
 
 
 def too_late(rule: str, problem: str, *evidence: Step) -> Failure:

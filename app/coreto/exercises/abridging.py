@@ -1,0 +1,70 @@
+"""Chooses the steps of a long counterexample that the terminal draws. The page and `--json` have the others too."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+
+from coreto.exercises.causes import SHORT_STEPS, WHOLE_STEPS_MAX
+from coreto.exercises.counterexample import ToldEvent, ToldStep
+from coreto.exercises.trace import FAULT_KINDS, StepKind
+
+CAUSES_MAX = 2
+"""How many messages are followed backwards from a decisive step: the one that it receives, and the one before."""
+LAST_STEPS = 12
+"""A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
+
+
+def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[ToldStep]:
+    """Keep the marked steps and the faults; then the story with its causes, or else each different round."""
+    if len(steps) <= SHORT_STEPS:
+        return list(steps)
+    by_number = {step.number: step for step in steps}
+    faults = {kind.value for kind in FAULT_KINDS}
+    kept = {step.number for step in steps if step.is_evidence or step.repetitions or step.kind in faults}
+    if story:
+        kept |= {event.number for event in story if event.number}
+        kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
+    else:
+        others = _without_repeated_rounds(steps, by_number)
+        if len(others) > WHOLE_STEPS_MAX:
+            last_changes = {(step.node, name): step for step in others for name in step.changes}
+            kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
+            others = [*last_changes.values(), *others[-LAST_STEPS:]]
+        kept |= {step.number for step in others}
+    return [step for step in steps if step.number in kept]
+
+
+def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[int]:
+    found: set[int] = set()
+    for _depth in range(CAUSES_MAX):
+        numbers = [sender.number for number in numbers if (sender := _sender(by_number[number], by_number))]
+        found.update(numbers)
+    return found
+
+
+def _sender(step: ToldStep, by_number: Mapping[int, ToldStep]) -> ToldStep | None:
+    return by_number.get(step.cause or 0) if step.kind == StepKind.MESSAGE.value else None
+
+
+def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, ToldStep]) -> list[ToldStep]:
+    """Leave out each round that passes only lines that earlier rounds have passed in the same way.
+
+    Here a round is a timer or a request, with all the messages that follow from it. Two elections that differ only in
+    their epoch and their winner are identical rounds. Each fault begins anew, since the same lines may then do harm.
+    """
+    rounds: dict[int, list[ToldStep]] = {}
+    first_steps: dict[int, int] = {}
+    for step in steps:
+        sender = _sender(step, by_number)
+        first_steps[step.number] = first_steps[sender.number] if sender else step.number
+        rounds.setdefault(first_steps[step.number], []).append(step)
+    kept = set()
+    seen: set[Hashable] = set()
+    for first, *others in rounds.values():
+        paths = {(step.kind, frozenset(step.lines)) for step in (first, *others)}
+        if first.kind in (kind.value for kind in FAULT_KINDS):
+            seen.clear()
+        if not first.lines or not paths <= seen:  # without lines, the run was not traced
+            kept |= {step.number for step in (first, *others)}
+        seen |= paths
+    return [step for step in steps if step.number in kept]

@@ -1,0 +1,397 @@
+"""Tells what happened to the value that a failure is about: a text of the chat, or the role of coordinator.
+
+    step  line
+      12   103  node 1 stores "m1"
+      31    80  node 2, which has "m1", sends {"type": "vote", "epoch": 3} to node 3
+      32    86  node 3, which lacks "m1", sets role = "coordinator"
+      35   155  node 2 overwrites "m1" on its disk
+
+The learner chooses her own variables and messages, so the story cannot know what they mean. It searches the stored
+values for the text, and guesses which steps were an election (`_win_before`). A wrong guess only picks a less useful
+step, because each sentence states what the run recorded, and never calls a step a vote or a win.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import NamedTuple
+
+from coreto.exercises.node_driver import unpack
+from coreto.exercises.trace import Report, Run, Send, Step, StepKind, Store
+from coreto.exercises.variables import DEPTH_MAX, describe
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+ELECTION_RULES = ("two-coordinators", "epoch-went-back", "no-majority", "lower-node-won")
+EVENTS_MAX = 14
+"""A longer story keeps its decisive events, and the earliest of the others."""
+VALUE_CHARACTERS_MAX = 100
+_ROLE = re.compile(r'"[^"]*"|(?!None|False)[A-Za-z_]+')
+
+
+class Event(NamedTuple):
+    """One line of the story."""
+
+    step: Step
+    line: int | None
+    """In the learner's file. None for a fault, and for something that the node did not do."""
+    sentence: str
+    is_decisive: bool = True
+    """False for what any correct run does too, such as storing a client's text. The diagram then omits its causes."""
+
+
+def story_of(run: Run, source: str) -> list[Event]:
+    """Return the events of an inspected run in their order, or none if its failure is about no such value."""
+    assert run.failure is not None
+    teller = _Teller(run, source)
+    if run.failure.texts:
+        events = list(teller.chat_events(run.failure.texts))
+    elif run.failure.rule in ELECTION_RULES:
+        events = list(teller.election_events())
+    else:
+        return []
+    positions = {step: position for position, step in enumerate(run.steps)}
+    events = sorted(dict.fromkeys(events), key=lambda event: positions[event.step])
+    by_weight = [event for event in events[::-1] if event.is_decisive] + [e for e in events if not e.is_decisive]
+    return [event for event in events if event in by_weight[:EVENTS_MAX]]
+
+
+class _Teller:
+    def __init__(self, run: Run, source: str) -> None:
+        assert run.failure is not None
+        self._steps = run.steps
+        self._failure = run.failure
+        self._source_lines = source.split("\n")
+        self._node_count = max(step.node for step in run.steps)
+        self._previous: dict[Step, Step] = {}
+        """For each step, the one before it at the same node."""
+        for node in range(1, self._node_count + 1):
+            own_steps = [step for step in run.steps if step.node == node]
+            self._previous |= {later: earlier for earlier, later in pairwise(own_steps)}
+
+    # The chat
+
+    def chat_events(self, texts: tuple[str, ...]) -> Iterator[Event]:
+        """`texts` are the text that was shown or confirmed first, and perhaps the one that took its place."""
+        evidence = self._failure.evidence
+        lost, *rivals = (_DiskCopies(self._steps, text) for text in texts)
+        yield from self._disk_events(lost)
+        yield from self._memory_events(lost)
+        yield self._report_of(lost, evidence[0])
+        for rival in rivals:
+            yield from (event for event in self._disk_events(rival) if not event.is_decisive)  # only its stores
+            yield self._report_of(rival, evidence[-1])
+
+        harmful_steps = [change.step for change in lost.changes if change.count == 0][:1] + list(evidence[1:])
+        first_win = self._win_behind(evidence[0])
+        for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
+            if win is None or win is first_win:
+                continue
+            yield from self._win_events(win, lost)
+            # The first coordinator's election is harmless, unless both got the very same vote: the same epoch, then.
+            if first_win and {*map(_content, self._answers(win))} & {*map(_content, self._answers(first_win))}:
+                yield from self._win_events(first_win, lost)
+                yield from self._restarts_of_shared_voters(first_win, win)
+        for step in harmful_steps:
+            if step.kind is StepKind.MESSAGE and not self._is_coordinator(step):
+                yield _send_event(step)
+
+    def _disk_events(self, copies: _DiskCopies) -> Iterator[Event]:
+        """Tell the stores of the nodes that the failure is about. The others only count, in `_report_of`."""
+        nodes = {step.node for step in self._failure.evidence}
+        nodes |= {change.step.node for change in copies.changes[:1]}
+        first_loss = next((change for change in copies.changes if change.count == 0), None)
+        for change in copies.changes:
+            step = change.step
+            fields = {"node": step.node, "text": describe(copies.text)}
+            if step.node not in nodes and change is not first_loss:
+                continue
+            if change.count_before == 0:
+                is_decisive = copies.text == self._failure.texts[0] and step.kind is StepKind.MESSAGE
+                yield Event(step, change.line, _("node {node} stores {text}", **fields), is_decisive)
+            elif change.count == 0:
+                yield Event(step, change.line, _("node {node} overwrites {text} on its disk", **fields))
+            elif change.count > change.count_before and self._failure.rule == "text-twice":
+                yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
+
+    def _memory_events(self, copies: _DiskCopies) -> Iterator[Event]:
+        """Tell each crash of a node that had the text only in a variable."""
+        for crash in (step for step in self._steps if step.kind is StepKind.CRASH):
+            arrival = self._previous[crash]
+            if not copies.is_in_memory(arrival) or crash.node in copies.holders(crash):
+                continue
+            while arrival in self._previous and copies.is_in_memory(self._previous[arrival]):
+                arrival = self._previous[arrival]
+            fields = {"node": crash.node, "text": describe(copies.text)}
+            if crash.node not in copies.holders(arrival):
+                sentence = _("node {node} has {text} in a variable, but not on its disk", **fields)
+                yield Event(arrival, None, sentence + _of_lines(arrival))
+            yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
+
+    def _report_of(self, copies: _DiskCopies, step: Step) -> Event:
+        """The failure is about a ✓ if the text is missing in the end, and otherwise about a chat that is shown."""
+        key = "confirmed" if self._failure.is_late else "chat"
+        report = next(report for report in _reports(step) if copies.count_in(report.result.get(key)))
+        fields = {"node": step.node, "text": describe(copies.text)}
+        if key == "confirmed":
+            sentence = _("node {node} gives {text} its ✓", **fields)
+        else:
+            sentence = _("node {node} shows {text}", **fields)
+        on_disks = _("it is on {count} of {total} disks", count=len(copies.holders(step)), total=self._node_count)
+        return Event(step, report.line, f"{sentence}; {on_disks}")
+
+    def _win_behind(self, step: Step) -> Step | None:
+        """Return the win of the coordinator that made this step, or that sent its message."""
+        if step.kind is StepKind.MESSAGE and step.cause and not self._is_coordinator(step):
+            step = step.cause
+        return self._win_before(step)
+
+    def _is_coordinator(self, step: Step) -> bool:
+        """Whether the role that this node has won last is still in its variable after this step."""
+        win = self._win_before(step)
+        if win is None or win.state is None or step.state is None:
+            return False
+        name = self._role_changes(win)[0]
+        return step.state.variables.get(name) == win.state.variables[name]
+
+    def _win_before(self, step: Step) -> Step | None:
+        """Guess where this node became coordinator: the last message that changed its role and made it send."""
+        while not (step.kind is StepKind.MESSAGE and self._role_changes(step) and len(_sends(step)) > 1):
+            if step.kind is StepKind.RESTART or step not in self._previous:
+                return None
+            step = self._previous[step]
+        return step
+
+    def _role_changes(self, step: Step) -> list[str]:
+        """Return the changed variables that could hold a role: a string, a member of an enum, or True."""
+        return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
+
+    def _win_events(self, win: Step, copies: _DiskCopies) -> Iterator[Event]:
+        def subject(step: Step) -> str:
+            if not copies.is_known_at(step):
+                return _("node {node}", node=step.node)
+            fields = {"node": step.node, "text": describe(copies.text)}
+            if step.node in copies.holders(step) or copies.is_in_memory(step):
+                return _("node {node}, which has {text},", **fields)
+            return _("node {node}, which lacks {text},", **fields)
+
+        yield from self._request_events(win)
+        for answer in self._answers(win):
+            assert answer.cause is not None
+            yield _send_event(answer, subject(answer.cause))
+        name = self._role_changes(win)[0]
+        assignment = re.compile(rf"\bself\.{re.escape(name)}\b[^=]*=[^=]")
+        lines = [line for line in win.lines if assignment.search(self._source_lines[line - 1])]
+        fields = {"subject": subject(win), "name": name, "value": _short(self._changes(win)[name])}
+        yield Event(win, lines[-1] if lines else None, _("{subject} sets {name} = {value}", **fields))
+
+    # The elections
+
+    def election_events(self) -> Iterator[Event]:
+        evidence = self._failure.evidence
+        if self._failure.rule == "epoch-went-back":
+            yield from map(_report_event, evidence)
+            yield from self._restarts(evidence[0], evidence[-1])
+            yield from (_send_event(step) for step in evidence[1:] if step.kind is StepKind.MESSAGE)
+            return
+        wins = [self._own_report(step) for step in evidence]
+        for step, win in zip(evidence, wins, strict=True):
+            if win is None:  # a follower has named a node that never claimed this epoch
+                yield _report_event(step)
+                if step.kind is StepKind.MESSAGE:
+                    yield _send_event(step)
+            elif self._failure.rule == "lower-node-won":
+                yield from self._unanswered_events(win)
+            else:
+                answers = self._answers(win)
+                yield from self._request_events(win)
+                yield from map(_send_event, answers)
+                for first, second in pairwise(answers):
+                    if first.subject is second.subject:
+                        yield Event(second, None, _("node {node} receives that message a second time", node=win.node))
+                count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
+                heard = _("backed by {count} of {total}", count=count, total=self._node_count)
+                yield _report_event(win, f"; {heard}" if answers else "")
+        if len(wins) > 1 and wins[0] and wins[1]:
+            yield from self._restarts_of_shared_voters(wins[0], wins[1])
+
+    def _own_report(self, step: Step) -> Step | None:
+        """Return the step in which the coordinator that this step names has first made the same report."""
+        result = _last_report(step).result
+        if result["coordinator"] == step.node:
+            return step
+        own_steps = (other for other in self._steps if other.node == result["coordinator"])
+        return next((other for other in own_steps if result in (report.result for report in _reports(other))), None)
+
+    def _unanswered_events(self, win: Step) -> Iterator[Event]:
+        """Tell what became of the messages that a bully sent to higher nodes when it set its winning timer."""
+        call = win.cause if win.kind is StepKind.TIMER else None
+        for arrival in self._arrivals_of(call):
+            if arrival.node > win.node:
+                yield _send_event(arrival)
+                replies = [reply for reply in self._arrivals_of(arrival) if reply.node == win.node]
+                yield from map(_send_event, replies[:1])
+                for reply in replies[:1]:
+                    yield Event(reply, None, _("node {node} receives it", node=reply.node) + _of_lines(reply))
+                if not any(send.receiver == win.node for send in _sends(arrival)):
+                    sentence = _("node {node} receives it, and does not answer", node=arrival.node)
+                    yield Event(arrival, None, sentence + _of_lines(arrival))
+        yield _report_event(win)
+
+    def _arrivals_of(self, sender: Step | None) -> list[Step]:
+        return [step for step in self._steps if sender and step.kind is StepKind.MESSAGE and step.cause is sender]
+
+    # Both
+
+    def _answers(self, win: Step) -> list[Step]:
+        """Guess the votes: the winning message, and those of its form that changed the node since its last timer."""
+        answers = []
+        step = win
+        while step.kind in (StepKind.MESSAGE, StepKind.REQUEST):
+            is_alike = step.kind is StepKind.MESSAGE and _form(step) == _form(win)
+            if is_alike and (step is win or self._changes(step)):
+                answers.append(step)
+            step = self._previous[step]
+        return answers[::-1]
+
+    def _request_events(self, win: Step) -> Iterator[Event]:
+        """Yield the winner's message that the winning one answers."""
+        if win.kind is StepKind.MESSAGE and win.cause and win.cause.kind is StepKind.MESSAGE:
+            yield _send_event(win.cause)
+
+    def _restarts_of_shared_voters(self, win: Step, other_win: Step) -> Iterator[Event]:
+        """A node that has backed both may have forgotten its first vote. A winner has backed itself."""
+        backers = [[step, *(a.cause for a in self._answers(step) if a.cause)] for step in (win, other_win)]
+        for one in backers[0]:
+            for other in backers[1]:
+                if one.node == other.node:
+                    yield from self._restarts(*sorted((one, other), key=self._steps.index))
+
+    def _restarts(self, first: Step, last: Step) -> Iterator[Event]:
+        """Yield the restarts between two steps of one node, each with its disk and the store that left it so."""
+        for position in range(self._steps.index(first), self._steps.index(last)):
+            step = self._steps[position]
+            if step.node == last.node and step.kind is StepKind.RESTART and (crash := self._previous[step].state):
+                stores = [(s, a) for s in self._steps[:position] for a in s.actions if isinstance(a, Store)]
+                for storing, store in [pair for pair in stores if pair[0].node == step.node][-1:]:
+                    values = _assignments({name: describe(unpack(raw)) for name, raw in store.packed_values.items()})
+                    sentence = _("node {node} stores {text}", node=step.node, text=values)
+                    yield Event(storing, store.line, sentence)
+                disk = _assignments(crash.disk) or _("its disk is empty")
+                sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+                yield Event(step, None, f"{sentence}: {disk}{_of_lines(step)}")
+
+    def _changes(self, step: Step) -> dict[str, str]:
+        before = self._previous[step].state if step in self._previous else None
+        variables = step.state.variables if step.state else {}
+        return {name: text for name, text in variables.items() if not before or before.variables.get(name) != text}
+
+
+class _DiskChange(NamedTuple):
+    step: Step
+    line: int
+    count: int
+    count_before: int
+
+
+class _DiskCopies:
+    """Follows one text through the disks of all nodes."""
+
+    def __init__(self, steps: list[Step], text: str) -> None:
+        self.text = text
+        self.changes: list[_DiskChange] = []
+        """Each call of `store` that changed how often the text is on a node's disk."""
+        self._pattern = re.compile(rf"(?<!\w){re.escape(text)}(?!\w)")
+        self._holders: dict[Step, frozenset[int]] = {}
+        self._steps_before_posting: set[Step] = set()
+        disks: dict[int, dict[str, int]] = {}
+        is_posted = False
+        for step in steps:
+            is_posted = is_posted or step.text == text
+            if not is_posted:
+                self._steps_before_posting.add(step)
+            counts = disks.setdefault(step.node, {})
+            for store in (action for action in step.actions if isinstance(action, Store)):
+                count_before = sum(counts.values())
+                counts.update({name: self.count_in(unpack(packed)) for name, packed in store.packed_values.items()})
+                if sum(counts.values()) != count_before:
+                    self.changes.append(_DiskChange(step, store.line, sum(counts.values()), count_before))
+            self._holders[step] = frozenset(node for node, disk in disks.items() if any(disk.values()))
+
+    def holders(self, step: Step) -> frozenset[int]:
+        """Return the nodes that have the text on their disks after this step."""
+        return self._holders[step]
+
+    def is_known_at(self, step: Step) -> bool:
+        return step not in self._steps_before_posting
+
+    def is_in_memory(self, step: Step) -> bool:
+        return step.state is not None and any(map(self._pattern.search, step.state.variables.values()))
+
+    def count_in(self, value: object) -> int:
+        """Count the text in a value of any shape, also as a word of a longer string such as "3|m1"."""
+        if isinstance(value, dict):
+            return self.count_in([*value, *value.values()])
+        if isinstance(value, list | tuple):
+            return sum(map(self.count_in, value))
+        if isinstance(value, bytes):
+            value = value.decode(errors="replace")
+        return len(self._pattern.findall(value)) if isinstance(value, str) else 0
+
+
+def _send_event(arrival: Step, subject: str = "") -> Event:
+    """Return the event of sending the message that arrives in this step."""
+    assert arrival.cause is not None
+    message = describe(unpack(arrival.subject.packed))
+    if len(message) > VALUE_CHARACTERS_MAX:  # keep its numbers, and write … for its lists
+        message = describe(unpack(arrival.subject.packed), depth=DEPTH_MAX - 1)
+    sentence = _(
+        "{subject} sends {message} to node {receiver}",
+        subject=subject or _("node {node}", node=arrival.cause.node),
+        message=_short(message),
+        receiver=arrival.node,
+    )
+    return Event(arrival.cause, arrival.subject.line, sentence)
+
+
+def _report_event(step: Step, remark: str = "") -> Event:
+    report = _last_report(step)
+    values = _assignments({name: describe(value) for name, value in report.result.items()})
+    sentence = _("node {node} reports {values}", node=step.node, values=values)
+    return Event(step, report.line, sentence + remark)
+
+
+def _reports(step: Step) -> list[Report]:
+    return [action for action in step.actions if isinstance(action, Report)]
+
+
+def _last_report(step: Step) -> Report:
+    return _reports(step)[-1]
+
+
+def _sends(step: Step) -> list[Send]:
+    return [action for action in step.actions if isinstance(action, Send)]
+
+
+def _content(arrival: Step) -> bytes:
+    return bytes(arrival.subject.packed)
+
+
+def _form(step: Step) -> int | None:
+    """Return the line that has sent this step's message. Messages from one line are of one kind."""
+    return step.subject.line if step.kind is StepKind.MESSAGE else None
+
+
+def _of_lines(step: Step) -> str:
+    """For a step whose fault is something that it did not do, and that therefore has no one line."""
+    return f" ({_('lines passed: {lines}', lines=_short(step.line_ranges))})" if step.lines else ""
+
+
+def _assignments(values: dict[str, str]) -> str:
+    return _short(", ".join(f"{name} = {text}" for name, text in values.items()))
+
+
+def _short(text: str) -> str:
+    return excerpt(text, VALUE_CHARACTERS_MAX)

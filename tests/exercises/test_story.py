@@ -1,0 +1,103 @@
+"""A failed exercise ends with the story of the disputed value, and its diagram keeps the steps that matter."""
+
+import re
+from functools import cache
+
+import pytest
+
+from coreto.exercises.abridging import abridged
+from coreto.exercises.counterexample import ToldStep, tell, tell_story
+from coreto.exercises.drawing import draw, draw_story
+from coreto.exercises.story import story_of
+from tests.support.exercises import first_failure, solution_text
+
+BUGS = {
+    "vote for an older log": ("replicated-chat", {"if is_up_to_date and ": "if "}, 2, 18),
+    "log check off by one": ("replicated-chat", {"if start > len(self.log) or": "if start >= len(self.log) or"}, 2, 77),
+    "repeated request": (
+        "replicated-chat",
+        {'elif text not in [entry["text"] for entry in self.log]:': "else:"},
+        1,
+        29,
+    ),
+    "vote not stored": ("majority-election", {"self.store(epoch=epoch, vote=vote)": "self.store(epoch=epoch)"}, 3, 4),
+    "no OK": ("bully-election", {'self.send(sender, {"type": "OK"})': "pass"}, 1, 0),
+}
+"""The exercise, the edit of its solution, and the level and seed that fail."""
+
+
+@cache
+def explain(bug):
+    """Return the story, each event as the code of its line and its sentence; the diagram; and the rows of the story."""
+    exercise, edits, level, seed = BUGS[bug]
+    source = solution_text(exercise, edits)
+    _level, (schedule, run, _failure) = first_failure(source, range(seed, seed + 1), [level])
+    story = story_of(run, source)
+    told = tell_story(run, story)
+    events = [(source.split("\n")[event.line - 1].strip() if event.line else "", event.sentence) for event in told]
+    return events, "\n".join(draw(tell(run, schedule.node_count, story), 0, told)), list(draw_story(told, 80))
+
+
+def assert_in_order(events, *expected):
+    remaining = iter(events)
+    for code, pattern in expected:
+        assert any(code in line and re.search(pattern, sentence) for line, sentence in remaining), (pattern, events)
+
+
+def test_lost_text_is_told_from_its_store_over_the_wrong_vote_to_its_overwriting():
+    events, diagram, _rows = explain("vote for an older log")
+    assert_in_order(
+        events,
+        ("self.store(log=", 'node 3 stores "m2"'),
+        ('{"type": "vote"', 'node 1, which has "m2", sends .* to node 2'),
+        ('self.role = "coordinator"', 'node 2, which lacks "m2", sets role'),
+        ("self.store(log=", 'node 1 overwrites "m2"'),
+    )
+    assert len(re.findall(r'role = "coordinator"', diagram)) == 1, "a harmless election is drawn"
+
+
+def test_long_diagram_keeps_the_refusal_and_the_message_that_corrupt_a_log():
+    _events, diagram, _rows = explain("log check off by one")
+    assert re.search(
+        r'receives {"type": "mismatch", "epoch": 1, "start": 0}.*receives [^\n]*"start": -1', diagram, re.S
+    )
+
+
+def test_doubled_text_is_told_with_the_store_that_doubles_it():
+    assert_in_order(explain("repeated request")[0], ("self.store(log=", '"m1"$'), ("self.store(log=", "once more"))
+
+
+def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
+    assert_in_order(
+        explain("vote not stored")[0],
+        ("self.store(epoch=epoch)", "node 3 stores epoch = 1$"),
+        ("", "node 3 restarts.*: epoch = 1 "),
+        ('{"type": "vote"', "node 3 sends .* to node 1"),
+        ("self.report(", "node 1 reports coordinator = 1, epoch = 1; backed by 2 of 3"),
+    )
+
+
+def test_lower_winner_is_told_with_the_higher_node_that_did_not_answer():
+    assert_in_order(explain("no OK")[0], ("", "node 3 receives it, and does not answer"), ("self.report(", "node 1"))
+
+
+@pytest.mark.parametrize("bug", BUGS)
+def test_story_fits_a_small_terminal_with_the_verdict_and_the_commands(bug):
+    rows = explain(bug)[2]
+    assert 1 < len(rows) <= 16
+    assert max(map(len, rows)) <= 80
+
+
+def test_rounds_that_pass_the_same_lines_appear_once_until_the_next_fault():
+    def step(number, kind, lines, cause=None):
+        return ToldStep(number, 0, kind, 1, "", None, cause, {}, [], [], number == 16, [], lines=lines)
+
+    def election(first, last_line=30):
+        return [
+            step(first, "timer", [10]),
+            step(first + 1, "message", [20], first),
+            step(first + 2, "message", [last_line], first + 1),
+        ]
+
+    steps = [*election(1), *election(4), *election(7, 31), step(10, "crash", []), *election(11), *election(14)]
+    assert [kept.number for kept in abridged(steps, ())] == [1, 2, 3, 7, 8, 9, 10, 11, 12, 13, 16]
