@@ -1,5 +1,7 @@
-"""Checks the arguments that a program gives to the library. Each function raises an `ArgumentError` that names the
-argument to change; `argument` is that name."""
+"""Checks the arguments that a program gives to the library.
+
+A bad one raises an `ArgumentError` that names the argument to change. The parameter `argument` is that name.
+"""
 
 from __future__ import annotations
 

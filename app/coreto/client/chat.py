@@ -196,7 +196,8 @@ class NetworkChat(Client):
 
     def servers(self) -> list[dict[str, Any]]:
         """Return the live servers: those on the reference's list, and the others that answer. If the reference is down,
-        ask the servers in the directory instead. Raise `UnreachableError` if nobody answers."""
+        ask the servers in the directory instead. If none of those answers either, raise `UnreachableError`, or return
+        an empty list if the reference was skipped (`REFERENCE_RETRY_SECONDS`)."""
         if time.monotonic() < self._skips_reference_until:
             return _as_rows(self.directory.ask_servers(self._context))
         try:
@@ -208,7 +209,7 @@ class NetworkChat(Client):
             self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
             return _as_rows(live_servers)
         # Only Coreto's servers fill the directory. Servers that students have written get no extra requests from us.
-        is_coreto_cluster = bool(self.directory.servers)  # a group's own system must get no further request
+        is_coreto_cluster = bool(self.directory.servers)
         if not rows and is_coreto_cluster:  # the reference may be cut off from all servers
             return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
         listed_servers = read_list(rows)
@@ -316,9 +317,8 @@ class NetworkChat(Client):
 
     def _check(self, checker: ClusterChecker, memory: Memory, processes: Processes | None) -> CheckResult:
         first_answer = None
-        # The checker asks only addresses that it is given. If we know no server, or our broker seems to have moved,
-        # first send an ordinary request: a `Client` searches for a working address, and its reply updates the
-        # directory.
+        # The checker does not search for a broker that works, but a `Client` does. So if we know no server, or our
+        # broker seems to have moved, first send an ordinary request. That updates the directory.
         if not self.directory.servers or self._has_broker_moved(memory):
             sent_at = time.perf_counter()
             first_answer = Answer(self._first_status(), sent_at, time.perf_counter())

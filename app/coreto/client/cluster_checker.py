@@ -130,7 +130,7 @@ class ClusterChecker:
 
         `is_trusted`: whether the proxy has worked so far. If not, each check starts a probe and waits for it. A trusted
         proxy is probed only every `PROBE_SECONDS`, and the check does not wait: on a network that loses packets, a new
-        connection may take seconds. Only if that probe is still unanswered when the next is due, the check waits.
+        connection may take seconds. If that probe has not succeeded when the next is due, the check waits for the next.
         """
         now = time.monotonic()
         if self._probe is not None and self._probe.has_answered():

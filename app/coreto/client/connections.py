@@ -9,7 +9,7 @@ careful about where it connects (`_may_connect_to`).
 
 Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. Clients share
 what they learn through a `Directory`. Its list is the one that counts; `endpoint_choice.server_list` is this client's
-working copy. For example, when another machine takes over from the broker's:
+working copy. For example, when the broker's machine is lost and another one takes over:
 
 1. The broker does not answer, so `EndpointChoice` turns to a server.
 2. That server's reply has a list with the new broker. `_share_server_list` passes it to the directory.
@@ -208,7 +208,8 @@ class Connections:
         self._reopen_at = inf
         """When to connect to the broker again; infinity unless that connection was lost."""
         self._last_checked: tuple[ServerList, Mapping[str, str]] | None = None
-        """The server list and `directory.successor()` at the latest `_reconnect_if_broker_moved`."""
+        """The server list and `directory.successor()` at the latest `_reconnect_if_broker_moved`. That runs again only
+        when one of the two has changed."""
         self.is_broker_far_and_silent = False
         """Whether the broker is on another computer, which has neither accepted nor refused our connection."""
         self.was_connected = False
@@ -295,7 +296,7 @@ class Connections:
         return min(self.endpoint_choice.deadline(), self._reopen_at)
 
     def _share_server_list(self, now: float) -> None:
-        """Give a new list of servers to the other clients of this process, or take the one that they have learnt."""
+        """Give a new list of servers to the directory, or take the one that another client has put there."""
         choice = self.endpoint_choice
         directory = self._config.directory
         has_received_new_list = choice.server_list is not self._last_shared_list
@@ -339,6 +340,8 @@ class Connections:
         roles = choice.server_list.roles
         has_left_broker = bool(choice.address) and not choice.has_broker
         if has_left_broker and "broker" in roles:  # believe the servers about where the broker is now
+            # If both addresses are on this computer, keep the one that we were given. It may be 127.0.0.1, where the
+            # servers name this computer's address in the network.
             stays_on_this_host = is_here(host_of(config.broker)) and is_here(host_of(roles["broker"]))
             config.directory.moved_roles = {} if stays_on_this_host else roles
         connection = self._connections.get("broker")
@@ -414,9 +417,9 @@ class Connections:
     def _open(self, endpoint: Endpoint, address: str) -> None:
         is_remote = is_network_address(address)
         events = _DISCONNECTED
-        if endpoint == "broker":
+        if endpoint == "broker":  # `EndpointChoice` needs these only for the broker: it tests a server by a probe
             events |= _CONNECTED | _HANDSHAKE
-        if is_remote:
+        if is_remote:  # for the `RoundTripTimer`, and for `is_broker_far_and_silent`
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
         sends_proof = self._config.proves_identity and address != self._config.reference
         routing_id = self._config.new_routing_id() if sends_proof else b""

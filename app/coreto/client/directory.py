@@ -173,7 +173,7 @@ def listening(
 
     With `allow_slow_network`, wait up to `SILENT_SECONDS` for the first address to accept or refuse, and only from then
     on `timeout_ms` for the others. So on a slow network, where all answers are late, the computers do not count as
-    dead, and on a fast one a dead computer still costs only `timeout_ms`.
+    dead, and on a fast one a dead computer costs only `timeout_ms`, provided that another one answers.
     """
     return list(_time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network))
 

@@ -3,13 +3,14 @@
 A subscription gets its messages only by fetching them. A publication from the proxy is merely a *hint* that a topic has
 news. `SubscriptionDriver` passes in the hints and the replies, and sends the fetches. Each topic has a `TopicReader`,
 which knows how far it has been read. A reply has a *page* of messages for each topic; the page says `more` if not all
-of them fitted.
+of them fitted. Otherwise the topic is *complete* as of that fetch.
 
 One fetch names many topics: the first in its usual fields, and the rest in `others`. So 100 channels need no more
 requests than one. A server before 0.7.0 ignores `others`; then the topics take turns to be the first.
 
 There are two kinds of fetches. Each has its own *pace*, a minimum time between two of them, which keeps the client
-below the broker's rate limit. One of each kind may be under way, so neither waits for the other:
+below the broker's rate limit. A *local* cluster, which only this computer reaches, has no such limit by default, and
+gets fetches sooner. One of each kind may be under way, so neither waits for the other:
 
 - An *urgent* fetch asks for topics that are known to have news: a hint has come, or a page had `more`.
 - A *routine* fetch asks for the other topics now and then, because hints can be lost.
@@ -35,8 +36,8 @@ from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
 
 LOCAL_PACE = 0.005
-"""The pace of urgent fetches if only this computer reaches the cluster: this many seconds for each message in the
-latest reply, but at most `FETCH_PACE`. So a single message comes quickly, and a busy topic is read in batches."""
+"""The pace of urgent fetches from a local cluster: this many seconds for each message in the latest reply, but at
+most `FETCH_PACE`. So a single message comes quickly, and a busy topic is read in batches."""
 REMOTE_STALENESS = 0.08
 """If the cluster is not local, a poll also accepts a fetch that was sent this many seconds before it. Otherwise
 `receive(timeout=0)` in a loop would exceed the rate limit. With one step of Windows's clock, a poll may thus miss the
@@ -100,7 +101,6 @@ class FetchPlan:
     """Call `due_fetches` in each turn and by `deadline`, and end each fetch with `on_reply` or `on_failure`."""
 
     def __init__(self, state: SubscriptionState, *, is_local: bool) -> None:
-        """`is_local`: whether only this computer reaches the cluster. Then it has no rate limit by default."""
         self._state = state
         self._is_local = is_local
         self.readers = [TopicReader(cursor) for cursor in state.cursors]
@@ -125,8 +125,8 @@ class FetchPlan:
     def due_fetches(self, now: float, tail_poll_at: float, poll: Call | None = None) -> Iterator[PlannedFetch]:
         """Yield the fetches to send now: at most one of each kind.
 
-        A topic needs a routine fetch if its latest complete one was sent before `tail_poll_at`, which the caller
-        advances at regular intervals. While `poll` waits, the topics that it still lacks are fetched instead.
+        A topic needs a routine fetch if it has not been complete since `tail_poll_at`, a time that the caller advances
+        at regular intervals. But if a `poll` still lacks some topics, the routine fetch asks for those instead.
         """
         self.deadline = math.inf
         if not self._is_due(self._paused_until, now):
@@ -166,11 +166,13 @@ class FetchPlan:
                 reader.on_complete(fetch.number, fetch.sent_at, first_page.index, is_linear=fetch.is_linear)
         if fetch.is_urgent:
             message_count = len(state.unread) - unread_before
+            # If the servers have more messages than fitted, fetch the next page at once.
             is_catching_up = message_count > 0 and any(page.more for page in pages if page)
             self._next_urgent_at = fetch.sent_at + (0.0 if is_catching_up else self._urgent_pace(message_count))
 
     def on_failure(self, fetch: PlannedFetch) -> None:
-        """Plan to repeat a fetch that has brought no page."""
+        """Plan to repeat a fetch that has brought no page, for its first topic and for those with news. The others wait
+        for their next routine fetch."""
         self._end(fetch)
         for reader in fetch.readers:
             if reader.has_news or reader is fetch.readers[0]:
@@ -187,7 +189,8 @@ class FetchPlan:
         self.readers.remove(reader)
 
     def _incomplete_readers(self, poll: Call) -> list[TopicReader]:
-        """Return the topics that must be fetched before a poll may report that there is no message."""
+        """Return the topics that must be fetched before a poll may report that there is no message: those that are
+        complete neither by a fetch that left after the call began, nor by one within `REMOTE_STALENESS` before it."""
         fresh_since = math.inf if self._is_local else poll.time - REMOTE_STALENESS * self.fetches_per_round
         return [
             reader
@@ -205,7 +208,7 @@ class FetchPlan:
         is_linear = any(reader.hint_index for reader in wanted)
         if self._is_local:
             return self._plan(wanted, [], now, is_urgent=True, is_linear=is_linear)
-        if self.fetches_per_round > 1:
+        if self.fetches_per_round > 1:  # the server ignores `others`, so routine fetches go on beside this one
             self._next_routine_at = self._last_routine_at + BUSY_ROUTINE_PACE
         # Under a rate limit, save requests: add all other topics, so that this fetch serves as a routine one too.
         rest = [reader for reader in self.readers if not reader.has_news]
@@ -230,8 +233,7 @@ class FetchPlan:
         return PlannedFetch(self._state.fetch_count, readers, positions, now, is_urgent, is_linear)
 
     def _is_due(self, time: float, now: float) -> bool:
-        """Whether `time` has come. If not, set `deadline` to that time at the latest, so that the caller tries
-        again."""
+        """Whether `time` has come. If not, make sure that `deadline` is no later, so that the caller comes back."""
         if now < time:
             self.deadline = min(self.deadline, time)
         return now >= time

@@ -92,8 +92,8 @@ class _Reader:
         self.subscribed: set[str] = set()
         self.codes = Codes()
         self.dropped = 0
-        """How many publications were dropped because `received` was full. Only those of external servers are counted:
-        they have no number, so they cannot be fetched from a history later."""
+        """How many publications were dropped because `received` was full. Only those of external servers are lost
+        in this way: they have no number, so they cannot be fetched from a history later."""
 
     @property
     def is_full(self) -> bool:

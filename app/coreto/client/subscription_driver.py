@@ -95,6 +95,7 @@ class SubscriptionDriver:
         self._session_driver = SessionDriver(context, config, settings, lamport, self._session)
         self._proxy = ProxyConnection(context, config.directory, HINTS_MAX)
         server_list = config.directory.latest
+        # The servers name a broker only if other computers can reach the cluster. Then it limits our rate too.
         is_opened_to_network = server_list is not None and "broker" in server_list.roles
         self._plan = FetchPlan(state, is_local=not is_network_address(config.broker) and not is_opened_to_network)
         self._pending: dict[int, _PendingFetch] = {}
@@ -105,7 +106,7 @@ class SubscriptionDriver:
         self._last_turn_at = time.monotonic()
         self._lacks_hints_until = -math.inf
         """Hints may be missing up to this time, so tail polls come more often. It is infinity while the proxy is down.
-        When the proxy returns, it becomes a moment later, because the servers may reconnect to it later than we do."""
+        When the proxy returns, it is set `PROXY_RECONNECT_SECONDS` ahead: the servers may reconnect later than we."""
         for cursor in state.cursors:
             self._proxy.subscribe(cursor.topic)
         _open_plans.add(self._plan)
@@ -164,7 +165,10 @@ class SubscriptionDriver:
         self._proxy.close()
 
     def _end_of_grace(self, timeout_at: float) -> float:
-        """Return until when a caller whose time was up at `timeout_at` still waits for the reply to a fetch."""
+        """Return until when a caller whose time was up at `timeout_at` still waits for the reply to a fetch.
+
+        If the plan still holds that fetch back, `_silent_since` is infinite, and only `client_deadline` is a limit.
+        """
         grace = REPLY_GRACE + self._config.directory.round_trips.allowance
         return min(self._silent_since + grace, timeout_at + self._settings.client_deadline)
 
@@ -254,8 +258,7 @@ class SubscriptionDriver:
             log_warning(self._state.outage)
 
     def _check_cluster(self) -> None:
-        """Raise `RefusedError` if the directory has learnt that another cluster answers than the one we subscribed
-        to."""
+        """Raise `RefusedError` if the cluster that answers is not the one to which we have subscribed."""
         server_list = self._config.directory.latest
         if server_list is not None and self._state.cluster not in ("", server_list.cluster):
             error_text = _(

@@ -6,6 +6,6 @@
 | sockets and ports | `sockets`, `port_pair`, `tcp_ports` |
 | who may connect | `security`, `zap_handler`, `owner_secret` |
 | injected network faults | `links`, `lane` |
-| protection from floods | `connection_limiter`, `backlog`, `tcp_throttle`, `stall_guard` |
+| protection from floods and slow disks | `connection_limiter`, `backlog`, `tcp_throttle`, `stall_guard` |
 | this computer's address | `own_address`, `advertised_address`, `interfaces` |
 """

@@ -9,7 +9,7 @@ host is the one in use, which the launcher looks up once a second. The first row
 
 | situation | current host |
 |---|---|
-| no real network was connected at the start, and one is now | our address there; it becomes the chosen host |
+| nobody chose a host, and the first real network has just connected | our address there; it becomes the chosen host |
 | the chosen host is connected | the chosen host |
 | the chosen host's interface has a new address (a new lease) | the new address; it becomes the chosen host |
 | otherwise | a fallback, if there is one; the chosen host stays as it is |

@@ -7,7 +7,7 @@ any newer ones.
 
 Each connection has its own queue here, and the queues take turns, so a flood delays only its sender. If a queue gets
 too long, its connection is *throttled*: it can deliver nothing more until the queue has shrunk to half of its limit
-(see `net.tcp_throttle`). On a socket without a throttle, further messages are dropped instead.
+(only on Linux; see `net.tcp_throttle`). On a socket without a throttle, further messages are dropped instead.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ FRAME_OVERHEAD = 128
 
 def needs_backlog(socket: Socket) -> bool:
     """Whether a socket must be read even while its role is busy, because its connections may carry ZeroMQ's heartbeats:
-    our own, or on a ROUTER those of any client. With heartbeats, a full queue can abort the process."""
+    our own, or on a ROUTER those of any client. ZeroMQ's queue then must not fill up, or has no limit at all."""
     return socket.type == zmq.ROUTER or bool(socket.heartbeat_ivl)
 
 

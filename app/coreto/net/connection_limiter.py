@@ -10,7 +10,7 @@ message, is a *suspect*; if it goes on, it is closed. How often we measure depen
 
 | state | when | pause |
 |---|---|---|
-| flooded | a measurement has just seen a flood of bytes | `FLOODED_SECONDS` |
+| flooded | a new suspect has just sent more bytes than any message may have | `FLOODED_SECONDS` |
 | resting | it is on loopback, and for a while no connection has opened or become a suspect | `RESTING_SECONDS` |
 | usual | otherwise | `MEASURE_SECONDS` |
 
@@ -61,7 +61,7 @@ up for a heartbeat anyway."""
 FLOODED_SECONDS = 0.01
 """Seconds between two measurements right after a flood was seen, because ZeroMQ stores all of it meanwhile."""
 MEASURE_COST = 0.0002
-"""Each open connection adds this many seconds to the minimum pause, because a measurement must visit them all."""
+"""The pause is at least this many seconds for each open connection, because a measurement must visit them all."""
 
 _MONITOR_EVENT = struct.Struct("=Hi")
 """The first frame of a monitor's message (zmq_socket_monitor(3)): event, and file descriptor."""
@@ -85,8 +85,9 @@ class ConnectionLimiter:
         seconds."""
         self._watched_socket = watched
         self.limits = limits
+        """The state machine that knows the connections and the suspects, and decides which to close."""
         self.messages_read = 0
-        """Messages read from the socket since the last measurement."""
+        """Messages read from the socket since the last measurement. The owner of the socket counts them."""
         self.is_short_of_files = False
         """Whether a connection was refused because this process has too many open files."""
         address = f"inproc://limiter/{next(_monitor_numbers)}"
@@ -105,7 +106,8 @@ class ConnectionLimiter:
         self.next_measurement_at = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
         self._closed_endless_message = False
-        """Whether the memory of an endless message must be returned to the system."""
+        """Whether the latest measurement has closed the connection of an endless message. The next one then returns
+        that memory to the system."""
         self._closing_descriptors: set[int] = set()
         """The connections of endless messages that ZeroMQ is about to close. None is shut down twice, because its file
         descriptor may belong to another connection by then."""

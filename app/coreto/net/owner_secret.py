@@ -10,7 +10,8 @@ compute. There are two kinds:
 | a server (`new_peer_id`) | "peer", nonce, hash | other servers accept its messages; else they ignore them |
 | a client (`new_routing_id`) | "mine", nonce, hash, machine | it has the rights of the teacher, if `machine` is empty |
 
-`machine` is the address of another computer whose requests the client forwards, as the page does for a phone.
+`machine` is the address of another computer whose requests the client forwards, as the page does for a phone. A
+client's proof counts only if it comes from the cluster's own computer (see `roles.request_sources`).
 """
 
 from __future__ import annotations

@@ -50,7 +50,7 @@ class Selector:
         self._backlogs: dict[Socket, Backlog] = {}
         """The backlog of each socket that has one. An empty backlog is removed."""
         self._throttles: dict[Socket, TcpThrottle] = {}
-        """For each port whose queue has no limit in ZeroMQ: the means to slow down a connection that floods it."""
+        """For each port that has one: the means to slow down a connection that floods it (see `net.tcp_throttle`)."""
         self._falling_behind: set[Socket] = set()
         """The sockets with a throttle whose latest `receive` has reached its limit. If the next one does too, messages
         arrive faster than they are handled. The rest then goes to a backlog, where a flooding connection is
@@ -105,7 +105,7 @@ class Selector:
             ready.update(self._backlogs)
         while True:
             # Release the turn lock as late as possible, or the next role would wake up while we still hold Python's
-            # global lock.
+            # global interpreter lock.
             self._turn_taker.end()
             signalled = poll(0 if ready else seconds)
             self._turn_taker.begin()

@@ -7,7 +7,7 @@
 | `connected_socket` | connects to one of those |
 
 `flag` is always the command-line option that sets an address, so that an error can name it. `from_clients` chooses the
-limits for a port that clients use: smaller frames, and a longer queue for replies.
+limits for a port that clients use: smaller frames, and an outgoing queue of `ANSWERS_QUEUE` messages.
 """
 
 from __future__ import annotations
@@ -35,9 +35,10 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 QUEUE_MESSAGES = 1000
 """Maximum messages queued for a peer that does not read; further ones are dropped."""
 ANSWERS_QUEUE = 8192
-"""Maximum replies queued for a client: twice as many as the writes that may be unanswered at one time."""
+"""Maximum replies queued for a client, or publications for a slow subscriber; further ones are dropped. This is twice
+the number of writes that the broker may have unanswered."""
 PUBLICATIONS_QUEUE = 100_000
-"""Maximum publications queued for a slow subscriber; further ones are dropped."""
+"""Maximum publications in the other queues on their way, such as those between a server and the proxy."""
 RECONNECT_MS = 20
 RECONNECT_MAX_MS = 500
 """The first pause between two attempts to reconnect, and the longest one, in milliseconds."""
@@ -60,8 +61,8 @@ KEEPALIVE_TRIES = 3
 """Seconds between TCP keepalive probes, and the number of unanswered probes after which a connection is closed."""
 
 CABLE_PING_MS = 400
-"""Milliseconds between two heartbeats from a subscriber to a proxy on another computer. Only their absence shows that a
-cable was pulled."""
+"""Milliseconds between two heartbeats from a subscriber to a proxy on another computer. A pulled cable closes no
+connection, but their answers stop."""
 CONNECT_MS = 8_000
 UNACKNOWLEDGED_MS = 20_000
 """A client reconnects to another computer if TCP has not connected, or has had no acknowledgement, for this many

@@ -103,8 +103,7 @@ class Worker:
         self._is_closing = False
         self._ready = threading.Event()
         self._stopping = threading.Event()
-        """Set by `stop`. A busy thread sees this at once, while the command STOP would wait behind all other
-        commands."""
+        """Set by `stop`. A busy thread can see this without first reading the commands that wait before STOP."""
         self._killed = threading.Event()
         self.failure: BaseException | None = None
         """The error that ended the thread."""

@@ -36,7 +36,7 @@ class ExternalServers:
 
     def accept_request(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
-        # A DEALER is writable only while it has a connection with room for a message.
+        # A bound DEALER is writable only while it has a connection with room for a message.
         is_server_connected = bool(self._socket.poll(0, zmq.POLLOUT))
         if not self._dispatch.assign_request(route, raw, is_reachable=is_server_connected):
             return False

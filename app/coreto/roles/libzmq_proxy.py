@@ -3,15 +3,16 @@
     servers in this process ----------------> XSUB -> libzmq's proxy -> XPUB -> subscribers
     publishers on TCP -> `TcpRelay` --------/
 
-`proxy.make_proxy` decides when it is used. There are two threads:
+`proxy.make_proxy` decides when it is used. It has two threads, or only the first if no address uses TCP:
 
 - The thread of `ProxyRole` is inside libzmq's function `zmq_proxy_steerable`. One call of that function is a *run*.
   During a run the thread obeys only libzmq's own commands, such as TERMINATE, on its control socket.
-- `TcpRelay` does what needs Python. Above all, it guards the TCP ports against an *endless message*: one whose frames
-  keep arriving until the memory is full (see `net.connection_limiter`).
+- `TcpRelay` does what needs Python. libzmq's proxy cannot detect an *endless message*: one whose frames keep arriving
+  until the memory is full (see `net.connection_limiter`). So publishers on TCP connect to a socket of `TcpRelay`, which
+  also watches the subscribers' port.
 
-The fault `/pause` cannot use libzmq's commands PAUSE and RESUME, because version 4.3.5 ignores PAUSE, and pauses on
-RESUME. So a pause ends the run but keeps the sockets, and a resume begins a new run:
+The fault `/pause` does not rely on libzmq's commands PAUSE and RESUME, because version 4.3.5 ignores PAUSE, and pauses
+on RESUME. So a pause ends the run but keeps the sockets, and a resume begins a new run:
 
 1. The caller's thread stops the forwarding, reads libzmq's counters, sends TERMINATE, and waits (`_pause_forwarding`).
 2. The proxy's thread returns from libzmq, and sets `_has_paused` (`loop`).
@@ -37,7 +38,7 @@ from coreto.roles.role import DRAIN_MAX, Role
 _TERMINATE_COMMAND = b"TERMINATE"
 """Makes `zmq.proxy_steerable` return."""
 _HOLD_COMMAND = b"RESUME" if zmq.zmq_version_info() == (4, 3, 5) else b"PAUSE"
-"""Stops the forwarding for the rest of a run, so that its counters are final."""
+"""Stops the forwarding for the rest of a run, so that its counters are final. In 4.3.5, RESUME does that."""
 _STATISTICS_COMMAND = b"STATISTICS"
 """Requests libzmq's counters. The reply has one frame for each."""
 _COUNTERS_RESET = b"reset"
@@ -143,6 +144,7 @@ class ProxyRole(Worker):
         self._tcp_relay: TcpRelay | None = None
         self._subscribers: ConnectionLimiter | None = None
         self._is_paused = False
+        """Whether a pause was requested. `_has_paused` is set when the run has really ended."""
         self._has_paused = threading.Event()
         self._latest_mark = 0
         """The number of the latest `Mark`: a command by which the supervisor asks us to confirm, with `on_mark`, that
@@ -185,7 +187,10 @@ class ProxyRole(Worker):
             self._tcp_relay.start()
 
     def send_command(self, message: bytes) -> None:
-        """Carry out a command in the caller's thread, because the proxy's own thread is inside libzmq."""
+        """Carry out a command in the caller's thread, because the proxy's own thread is inside libzmq.
+
+        Only `super().send_command` writes to the control socket, which libzmq reads during a run.
+        """
         if message == STOP:
             self._stopping.set()
             self._end_run()
@@ -209,7 +214,7 @@ class ProxyRole(Worker):
             self._subscribers.close()
 
     def _pause_forwarding(self) -> None:
-        """End the run, and wait for that, or libzmq could still forward a later publication."""
+        """End the run, and wait until it has ended. Otherwise libzmq might forward a publication during the pause."""
         if self._is_paused:
             return
         self._is_paused = True
@@ -239,6 +244,7 @@ class ProxyRole(Worker):
             return (self._frames_of_earlier_runs + self._frames_of_this_run) // FRAMES_PER_PUBLICATION
 
     def _read_counters(self, control: Socket) -> None:
+        """Read the replies that wait on the control socket, including late ones to an earlier STATISTICS."""
         for reply in receive_all(control, DRAIN_MAX):
             if reply == [_COUNTERS_RESET]:
                 self._frames_of_earlier_runs += self._frames_of_this_run

@@ -5,7 +5,7 @@ A problem is a `Sentence` with a code such as "stream_gap" (see `nats_api.inspec
 - By its periodic check of the stream (`update`). Such a problem is first only *suspected*. It is *lasting*, and is
   reported, once every check has found it for its delay in `REPORT_DELAYS`.
 - By a *refusal*: NATS has declined to store a message (`on_refused`). A check cannot see that, so the refusal is
-  remembered until a later message is stored (`on_stored`).
+  remembered until NATS stores messages again (see `REFUSAL_SECONDS`).
 """
 
 from __future__ import annotations

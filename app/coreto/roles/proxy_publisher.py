@@ -57,8 +57,8 @@ class ProxyPublisher:
         for frames in self._worker.receive(self._monitor, DRAIN_MAX) if self._monitor else ():
             (event,) = _EVENT.unpack_from(frames[0])
             # EVENT_CONNECTED only means that TCP has connected. With a key, wait for the handshake, in which the proxy
-            # may still reject us. Without a key it must be enough, because a student's proxy may use an old ZeroMQ that
-            # has no handshake.
+            # may still reject us. Without a key it must be enough, because a student's proxy may use an old ZeroMQ,
+            # whose handshake is not reported.
             if event != zmq.EVENT_CONNECTED or self._key is None:
                 self._is_connected = event != zmq.EVENT_DISCONNECTED
 

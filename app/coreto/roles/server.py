@@ -8,7 +8,8 @@ identity. `Repairing` and `Serving` (in `server_phases`) drive the state machine
 the sockets and the database for them, changes from one phase to the next, and carries out the supervisor's commands.
 
 An *incarnation* is one start from the data on the disk, with a new state machine. The thread begins another incarnation
-whenever that data has been replaced: after a repair, after a snapshot, and after damaged tables were discarded.
+when it finds damage in the log, and whenever the data has been replaced: after a repair, after a snapshot, and after
+damaged tables were discarded.
 
 The last two sections serve optional features, and can be skipped at first: a log in a NATS stream, and a lab.
 """

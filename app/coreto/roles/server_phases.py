@@ -182,7 +182,7 @@ class Serving:
         self._receive_frequent(messages, now)
         if has_rare_input:
             self._receive_rare(now)
-        # `_receive_rare` also checks the link to the proxy. But if the reference is down, it may not run for long.
+        # `_receive_rare` also checks the link to the proxy. But without the reference's replies, it may run rarely.
         elif now >= self._proxy_link_due_at:
             self._read_proxy_link(now)
         if now >= self._clients.deadline():

@@ -11,8 +11,9 @@
 | a ROUTER | an external broker | clients' requests with their replies |
 | `ExternalPeers`: a DEALER for each | any server | requests in the course protocol, such as `clock` |
 
-The phases of a server (`server_phases`, `server_bootstrap`) send and receive only through `ServerSockets`. The sockets
-to other roles are wrapped in *links*, through which injected network faults act (see `net.links`).
+The phases of a server (`server_phases`, `server_bootstrap`) reach all of these through `ServerSockets`. The sockets to
+the peers, the brokers, the reference and the proxy are wrapped in *links*, through which injected network faults act
+(see `net.links`).
 """
 
 from __future__ import annotations

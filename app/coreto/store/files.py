@@ -51,8 +51,8 @@ def make_private(path: Path) -> None:
 
 
 def has_modes(folder: Path) -> bool:
-    """Whether a file in this folder can be kept from other users. On FAT and on some shares, `chmod` has no effect. If
-    the test file cannot be created, assume that it can."""
+    """Whether a file in this folder can be kept from other users. On FAT and on some shares, `chmod` has no effect.
+    Return True if no file can be created there to test it."""
     import tempfile
 
     try:
@@ -136,6 +136,5 @@ def sync_directory(path: Path) -> None:
 
 
 def is_missing_or_empty(path: Path) -> bool:
-    """Whether there is nothing at `path`, or an empty file. False for a folder, although Windows gives it the size
-    0."""
+    """Whether there is nothing at `path`, or an empty file. A folder is neither, although on Windows its size is 0."""
     return not path.exists() or (path.is_file() and path.stat().st_size == 0)

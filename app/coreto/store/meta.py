@@ -1,7 +1,6 @@
-"""The table `meta` of a server's file: single values by key, such as its identity and its promise (`server` lists
-them).
+"""The table `meta` of a server's file: single values by key, such as its identity. `store.server` lists them.
 
-Each value is stored with a CRC-32 of its key and itself at the end, so that damage is noticed when it is read.
+A CRC-32 of the key and the value is appended to each value, so that damage is noticed when it is read.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A Bloom filter that says quickly that a request id is not in the table `requests`.
 
-That table remembers the ids of executed writes, so that a client's retry is not executed again (see
+That table remembers the ids of recent writes, so that a client's retry is not executed again (see
 `core.chat.deduplication`). So each write with an id is looked up there. Nearly all ids are new, and for most of these
 the filter saves the query. It uses one hash function, and is kept only in memory.
 

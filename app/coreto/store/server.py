@@ -19,8 +19,8 @@ a tuple:
 | `unborn` | the replica id of a server that has no `birth` yet (plain text) |
 | `peer …` | what each other server has promised and acknowledged (see `core.consensus.peer_memory`) |
 
-A running server changes the file through `ServerStore.persist`, which performs its `Persist` effects. Commands that
-work on a stopped server use `opened` or `inspected`.
+`ServerStore.persist` performs the `Persist` effects of a running server. Commands that work on a stopped server use
+`opened` or `inspected`.
 """
 
 from __future__ import annotations
