@@ -1,4 +1,4 @@
-"""Where a `worker` begins. Users start `coreto simulate FILE` instead."""
+"""The entry point of a child process that runs a learner's code (`worker`). Users start `coreto simulate FILE`."""
 
 from coreto.exercises.worker import main
 

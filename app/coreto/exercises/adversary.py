@@ -1,7 +1,16 @@
-"""Carries out the `strikes` of an aimed run.
+"""Injects the faults of an aimed run, at the moments that its plan waits for.
 
-It makes only the kinds of faults that a blind schedule has too. It differs in choosing their moments:
-a strike comes after the handler that gave the cue, and before that handler's messages leave the node.
+Read `strikes` first. In short: the plan is a list of *strikes*. Each waits for a *cue*, such as "a node has reported
+something new", and then makes its *moves* (faults or requests) around the *actor*, the node that gave the cue. A
+*reflex* is a strike that comes at the n-th cue of its kind, outside the order of the list.
+
+The adversary makes only the kinds of faults that a schedule with fixed times has too. It only chooses better moments.
+For each call of a handler, the simulation does this:
+
+1. It runs the handler. The handler's messages have not left the node yet.
+2. It calls `aim`. If the handler gave a cue, faults of the network begin here, so they affect those messages.
+3. It sends the messages, and records the step.
+4. It calls `follow_up`, which makes the crashes and requests. These are steps of their own, after the handler's.
 """
 
 from __future__ import annotations
@@ -39,14 +48,15 @@ from coreto.exercises.trace import Send, Step, StepKind
 from coreto.simulator.virtual_time import Scheduler
 
 PATIENCE_MIN, PATIENCE_MAX = 1.5, 5.0
-"""A strike waits for its cue for two of the nodes' longest timers, within these limits. Then it strikes blindly."""
+"""A strike waits for its cue for twice the longest timer that any node has set, but within these limits, in seconds.
+Then it strikes without a cue."""
 REFLEX_SECONDS = 0.25
 """Reflexes go on for at least this long after the last strike."""
 ANSWER_SECONDS = LATENCY_MAX + 0.01
 """Within this time, the receivers of a message have sent their answers."""
 
 _AFTER_RESTART = QUICK_DOWNTIME + 0.01
-"""An old message arrives this long after its strike, so a node that the strike has crashed is back in time."""
+"""A held or replayed message should arrive this long after a strike, when a briefly crashed node is up again."""
 INSTANT = 0.001
 """The duration of a fault that is meant for one handler's messages."""
 
@@ -66,15 +76,20 @@ class World(Protocol):
 
     def restart(self, node: int) -> None: ...
 
-    def interrupt(self, node: int) -> None: ...
+    def interrupt(self, node: int) -> None:
+        """Undo the end of the running handler, from its first store after a send or a report."""
 
-    def tear(self, node: int, rotation: int) -> None: ...
+    def tear(self, node: int, rotation: int) -> None:
+        """Undo the end of the running handler, from one of its stores other than the first."""
 
-    def post(self, request: Request) -> None: ...
+    def post(self, request: Request) -> None:
+        """Give a node a client's request."""
 
 
 @dataclass(eq=False)
 class _OpenFault:
+    """A fault that has begun, and whose end depends on later strikes."""
+
     last_strike: int
     """The number of the strike that ends it."""
     end: Callable[[], None]
@@ -82,7 +97,7 @@ class _OpenFault:
 
 
 class Adversary:
-    """The simulation calls `aim` after each handler, and `follow_up` once it has recorded that handler's step."""
+    """Carries out the strikes of one run."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -95,17 +110,18 @@ class Adversary:
         self._cue_counts: Counter[Cue] = Counter()
         self._cue_finder = CueFinder()
         self._strike_count = 0
-        """How many strikes it has made."""
+        """How many of `_strikes` were made, and so the index of the next one."""
         self._last_strike_time = 0.0
         self._open_faults: list[_OpenFault] = []
         self._follow_ups: list[Callable[[], None]] = []
+        """What `follow_up` must do once the running step is recorded."""
         self._killed_nodes: set[int] = set()
         self._last_arrival = 0.0
-        """The time by which all held messages have arrived."""
+        """The time by which all messages that the adversary has delayed or copied have arrived."""
 
     def aim(self, step: Step) -> bool:
         """Strike if the step gives the cue. Return whether it did."""
-        if self._world.judge.faults_end < math.inf:
+        if self._world.judge.faults_end < math.inf:  # `tick` has declared the faults over
             return False
         cues = self._cue_finder.cues_in(step)
         if not cues:
@@ -126,7 +142,7 @@ class Adversary:
             action()
 
     def tick(self) -> None:
-        """Strike blindly if the cue does not come, and tell the judge when the faults are over."""
+        """Strike without a cue if none comes in time, and set `Judge.faults_end` when the faults are over."""
         now = self._scheduler.now
         if self._strike_count < len(self._strikes):
             patience = min(max(2 * self._world.longest_timer, PATIENCE_MIN), PATIENCE_MAX)
@@ -139,7 +155,10 @@ class Adversary:
             judge.faults_end = min(judge.faults_end, max(now, self._last_arrival))
 
     def _wait_for_goal(self) -> None:
-        """Nodes that are slow or stuck get no further strikes, so that texts never pile up."""
+        """Strike once the goal is met. If that takes too long, drop the remaining strikes.
+
+        Further requests would only pile up at nodes that are slow or stuck.
+        """
         if self._world.judge.unmet_goal() is None:
             self._strike_blindly()
         elif self._scheduler.now >= self._last_strike_time + GOAL_SECONDS:
@@ -153,7 +172,8 @@ class Adversary:
     def _is_cue(self, strike: Strike, cues: list[Cue], step: Step) -> bool:
         if strike.cue not in cues or step.time <= self._last_strike_time + strike.pause:
             return False
-        # The retries of a node that is cut off reach nobody.
+        # A node that is cut off keeps retrying, but reaches nobody, so a strike at it would be wasted. Only its news
+        # counts as a cue.
         return strike.cue is Cue.NEWS or not any(step.node in fault.cut_off_nodes for fault in self._open_faults)
 
     def _next_strike(self) -> Strike:
@@ -191,6 +211,7 @@ class Adversary:
                     self._cut(victims, move)
 
     def _choose(self, victims: Victims, actor: int, partner: int | None, rotation: int) -> list[int]:
+        """Return the nodes that `victims` stands for. The partner comes first among the others, and bystanders last."""
         if victims is Victims.ACTOR:
             return [actor]
         others = [node for node in self._nodes if node not in (actor, partner)]
@@ -208,6 +229,7 @@ class Adversary:
     # The moves
 
     def _cut_handler_off(self, actor: int, move: Move, rotation: int) -> None:
+        """If the move crashes the actor inside its handler, undo the rest of the handler, and crash the actor first."""
         if move.harm is Harm.INTERRUPT:
             self._world.interrupt(actor)
         elif move.harm is Harm.TEAR:
@@ -230,6 +252,7 @@ class Adversary:
             self._open(move, ANSWER_SECONDS, fault.duration, partial(self._network.end, step), tuple(victims))
 
     def _hold(self, actor: int, move: Move) -> None:
+        """Hold back messages until the move ends. Only then is their delay known, so `release` fills it in."""
         now = self._scheduler.now
         sender, receiver = (actor, None) if move.harm is Harm.HOLD_SENT else (None, actor)
         step = self._begin(LinkFault(now, ANSWER_SECONDS, LinkEffect.DELAY, sender, receiver, DELAY_MAX))
@@ -243,7 +266,7 @@ class Adversary:
         self._open(move, 0.0, DELAY_MAX, release)
 
     def _omit(self, actor: int, victims: list[int]) -> None:
-        receivers = [None] if len(victims) == len(self._nodes) - 1 else victims
+        receivers = [None] if len(victims) == len(self._nodes) - 1 else victims  # None: all receivers
         for receiver in receivers:
             self._begin(LinkFault(self._scheduler.now, INSTANT, LinkEffect.LOSE, actor, receiver))
 
@@ -262,7 +285,11 @@ class Adversary:
         self._last_arrival = max(self._last_arrival, fault.end)
 
     def _replay(self, node: int, rotation: int) -> None:
-        """Decide afterwards that a message was duplicated. No node can have noticed, since the copy is on its way."""
+        """Deliver one of the messages that this node has received once more.
+
+        The record must show an ordinary fault, so a duplication is inserted at the past time at which the message was
+        sent. That contradicts nothing that has happened since, because the copy would still be on its way.
+        """
         arrivals = self._old_arrivals(node)
         if not arrivals or not self._network.may_duplicate:
             return
@@ -294,6 +321,7 @@ class Adversary:
         return list(arrivals.values())
 
     def _delay_until_restart(self, arrival: Step) -> float:
+        """Return the delay with which a copy of this message would arrive `_AFTER_RESTART` seconds from now."""
         assert arrival.cause is not None
         normal_time = arrival.cause.time + self._world.judge.schedule.latency(arrival.cause.node, arrival.node)
         return round(self._scheduler.now + _AFTER_RESTART - normal_time, 3)
@@ -325,7 +353,8 @@ class Adversary:
         if not self._network.add(step):
             return step
         if isinstance(fault, Partition):
-            # The message that gave the cue has arrived before the partition, and may have crossed its line.
+            # Record the partition after the running step. That step may have received a message from the other side,
+            # which would look impossible if the partition came first.
             self._follow_ups.insert(0, partial(self._world.record, step))
         else:
             self._world.record(step)
@@ -339,6 +368,10 @@ class Adversary:
         end: Callable[[], None],
         cut_off_nodes: tuple[int, ...] = (),
     ) -> None:
+        """Arrange the end of a fault: with a later strike, or after `seconds_max`, whichever comes first.
+
+        If the move's `strike_count` is 0, the fault ends after `seconds_min`, or with the next strike.
+        """
         fault = _OpenFault(self._strike_count + max(move.strike_count, 1), end, cut_off_nodes)
         self._open_faults.append(fault)
         self._scheduler.after(seconds_max if move.strike_count else seconds_min, partial(self._close, fault))

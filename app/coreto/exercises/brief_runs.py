@@ -1,9 +1,18 @@
-"""Draws aimed runs of three nodes with a single climax, at which one node crashes.
+"""Hand-made plans of faults for three nodes. Each `draw_…` function returns a random variant of one plan.
 
-Some bugs need four or five particular choices in a row, so only many attempts find them. These runs end as soon as the
-goal is met. They need a level with bad links, restarts and permanent crashes.
+Some bugs need four or five particular faults in a row, which `strikes.draw_strikes` would hardly ever draw. Even these
+plans need many attempts, so their runs are *brief*: they end as soon as the judge's goal is met. `catalogue` says which
+level uses which plan.
 
-Read `strikes` first: it defines an aimed run, and each `Cue`, `Harm` and `Victims` that is used here.
+Read `strikes` first. To read a plan:
+
+- `Strike(cue, moves, pause, rotation, n)` waits for the cue, and then makes the moves. With `n`, it comes at the n-th
+  such cue; without, after the previous strike.
+- `Move(harm, victims, count)` is a fault that lasts for `count` further strikes; with 0, it is as short as possible.
+  Its default victim is the node that gave the cue.
+- A *burst* is a node's new messages to several nodes, such as its requests for votes. A *winner* is a node that is the
+  first to report something (`Cue.NEWS`), such as its own election. A *text* is a client's chat message.
+- To *tear* is to crash a node between two `store` calls of one handler.
 """
 
 from __future__ import annotations
@@ -17,7 +26,9 @@ from coreto.exercises.strikes import ROTATIONS, Cue, Harm, Move, Strike, Victims
 NODES = (1, 2, 3)
 """With three nodes, each choice of a majority has the fewest alternatives."""
 REQUEST_SECONDS = 0.1
+"""The time of the first requests."""
 ROUNDS_MAX = 3
+"""A plan disturbs at most this many rounds of the nodes' algorithm, such as attempts to be elected."""
 PAUSE_SECONDS_MAX = 2.0
 TEARS_MAX = 5
 
@@ -28,6 +39,8 @@ _OMIT_PARTNER, _OMIT_BYSTANDER = Move(Harm.OMIT, Victims.PARTNER), Move(Harm.OMI
 _OMIT_OTHERS = Move(Harm.OMIT, Victims.OTHERS)
 _ABANDON = Move(Harm.ABANDON, Victims.ACTOR, 0)
 _TEAR = Move(Harm.TEAR, Victims.ACTOR, 0)
+# For `draw_rivalry`: the possible moves at a burst that begins a round, and at one that answers a message. Each has the
+# weight with which it is drawn.
 _ON_INITIATIVE = {(): 1, (_OMIT_BYSTANDER,): 3}
 _ON_REACTION: dict[tuple[Move, ...], int] = {
     (): 1,
@@ -59,7 +72,12 @@ def draw_rivalry(random: Random, seed: int) -> Schedule:
 
 
 def draw_overtaking(random: Random, seed: int) -> Schedule:
-    """Hold back one node's burst until another has won unheard, and the winner's last voter has restarted."""
+    """Let an old round's messages arrive after a newer round was won.
+
+    1. The first burst of a node, or the answers to it, are held back.
+    2. A node wins. Its messages about that are lost, and it crashes for good.
+    3. The node whose vote made it win restarts, and then the held messages arrive.
+    """
     hold = Move(random.choice((Harm.HOLD_SENT, Harm.HOLD_ANSWERS)))
     strikes = [
         Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.KILL), Move(Harm.CRASH, Victims.PARTNER, 0))),
@@ -71,7 +89,10 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
 
 
 def draw_succession(random: Random, seed: int) -> Schedule:
-    """Cut off each winner in turn. They all return to hear one more node begin a round, which it does not survive."""
+    """Isolate each of the first winners, one after the other.
+
+    They are reconnected just in time to receive one more node's burst. That node then crashes for good.
+    """
     winner_count = random.randint(1, len(NODES) - 1)
     strikes = [Strike(Cue.NEWS, (Move(Harm.ISOLATE, Victims.ACTOR, count),)) for count in range(winner_count, 0, -1)]
     strikes.append(Strike(Cue.BURST, (Move(Harm.KILL),), round(random.uniform(0.0, PAUSE_SECONDS_MAX), 2)))
@@ -79,9 +100,10 @@ def draw_succession(random: Random, seed: int) -> Schedule:
 
 
 def draw_backlog(random: Random, seed: int) -> Schedule:
-    """Cut a winner off, and give it several texts. Its successor reaches only the third node, and crashes for good.
+    """Leave one survivor with the longer log, and the other with the newer one.
 
-    One survivor then has the longer log, and the other has the newer one.
+    The first winner is isolated, and gets several texts that it cannot replicate. Its successor reaches only one other
+    node, and crashes for good.
     """
     texts = (Move(Harm.REQUEST),) * random.randint(2, 4)
     strikes = (
@@ -93,7 +115,11 @@ def draw_backlog(random: Random, seed: int) -> Schedule:
 
 
 def draw_torn_vote(random: Random, seed: int) -> Schedule:
-    """Let one node win unheard, and hold back its rival's burst until a voter has crashed between two stores."""
+    """Tempt a node to vote twice in one epoch, if it stores the epoch and its vote in two calls.
+
+    One node wins, but its messages about that are lost. A rival's burst is held back until a voter has crashed between
+    two stores.
+    """
     strikes = [
         Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.CRASH, Victims.ACTOR, 0))),
         Strike(Cue.PROMPTED_STORES, (_TEAR,), 0.0, random.choice((0, random.randrange(ROTATIONS)))),
@@ -101,7 +127,7 @@ def draw_torn_vote(random: Random, seed: int) -> Schedule:
     hold: tuple[Move, ...]
     if random.random() < 0.5:  # the rival runs after the winner, of which it has heard nothing
         cue, rival_number, hold = Cue.INITIATIVE, 2, (Move(Harm.HOLD_SENT),)
-    else:  # it runs first, once a poll has told it that it could win
+    else:  # the rival runs first, in an algorithm that asks the others before it runs (a pre-vote)
         cue, rival_number, hold = (
             Cue.REACTION,
             1,
@@ -140,5 +166,6 @@ def draw_torn_requests(random: Random, seed: int) -> Schedule:
 
 
 def _draw_tearing_reflexes(random: Random, moves: tuple[Move, ...]) -> list[Strike]:
+    """Make these moves at a random half of the first handlers that store more than once."""
     numbers = sorted(random.sample(range(1, 2 * TEARS_MAX + 1), TEARS_MAX))
     return [Strike(Cue.STORES, moves, 0.0, random.randrange(ROTATIONS), number) for number in numbers]

@@ -1,4 +1,14 @@
-"""The exercises and their levels. An exercise has only the levels that its algorithm promises to survive."""
+"""The exercises and their levels. An exercise has only the levels that its algorithm promises to survive.
+
+A level is tested with many seeds. Each seed gives these runs, in this order:
+
+1. One *blind* run, with faults at random times (`schedule`).
+2. *Aimed* runs, whose faults wait until a node does something, such as winning an election (`strikes`).
+3. *Brief* runs: aimed runs that follow a hand-made plan against a rare bug (`brief_runs`).
+4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
+
+A *source* is a function that draws faults, or a whole run, from a random generator.
+"""
 
 from __future__ import annotations
 
@@ -58,14 +68,16 @@ class Level(NamedTuple):
     title: str
     fault_sources: tuple[FaultSource, ...] = ()
     has_permanent_crashes: bool = False
+    """Whether nodes may stay down."""
     brief_runs: tuple[BriefRunSource, ...] = ()
     """They follow the other runs of each seed."""
     occasional_runs: tuple[OccasionalRun, ...] = ()
-    """They come last, so that they change nothing of the runs that an earlier release has drawn."""
+    """Add new runs at the end of these. The runs of a seed share one random generator, so a run in an earlier place
+    would change what the later ones draw, and a seed would no longer repeat a failure of an earlier release."""
 
     @property
     def harms(self) -> list[Harm]:
-        """The adversary may do what the level's blind faults do."""
+        """The kinds of faults that an aimed run may use: those that the level's blind run has too."""
         harms = [Harm.KILL] if self.has_permanent_crashes else []
         for source, source_harms in ((losses, LINK_HARMS), (restarts, RESTART_HARMS), (partitions, [Harm.PARTITION])):
             if source in self.fault_sources:
@@ -79,20 +91,21 @@ class Exercise(NamedTuple):
     name: str
     title: str
     lesson: str
-    """The lesson that offers it."""
+    """The name of the lesson that suggests this exercise."""
     judge: type[Judge]
     levels: tuple[Level, ...]
     blind_spot: str = ""
-    """What the judge can hardly see. A pass says it."""
+    """A warning about bugs that the judge often misses. It is printed when a solution passes."""
     aimed_runs: tuple[tuple[StrikeSource, ...], ...] = ((), (draw_strikes,), (draw_strikes,))
-    """For each level, the aimed runs of a seed. A whole search should take at most 14 s of processor time."""
+    """For each level, one source for each aimed run of a seed. Keep them so few that testing a whole exercise takes at
+    most 14 s of processor time."""
 
     @property
     def file_name(self) -> str:
         return self.name.replace("-", "_") + ".py"
 
     def runs_per_seed(self, level_number: int) -> int:
-        """Return how many runs every seed has."""
+        """Return how many runs every seed has, without the occasional ones."""
         return 1 + len(self.aimed_runs[level_number - 1]) + len(self.levels[level_number - 1].brief_runs)
 
     def count_runs(self, level_number: int, seeds: range) -> int:
@@ -112,6 +125,7 @@ class Exercise(NamedTuple):
         return schedules + [run.source(random, seed) for run in level.occasional_runs if run.is_in(seed)]
 
     def draw_schedule(self, level_number: int, seed: int) -> Schedule:
+        """Return the blind run of one seed."""
         level = self.levels[level_number - 1]
         random = Random(f"{self.name}/{level_number}/{seed}")
         schedule = Schedule(seed, random.choice(NODE_COUNTS))

@@ -1,6 +1,7 @@
-"""Chooses the steps of a failed run that its diagram shows.
+"""Chooses the steps of a failed run that its diagram shows to the learner.
 
-It begins with the steps that the failure's sentence is about, and follows these causes backwards:
+A step is one call of a handler, or one fault (`trace.Step`). The choice begins with the *roots*: mainly the steps that
+the judge names as evidence of the failure. It then follows these causes backwards:
 
     a message    to the step that sent it
     a timer      to the step that set it, unless the node has made the very same step before, as with a heartbeat
@@ -10,7 +11,9 @@ It begins with the steps that the failure's sentence is about, and follows these
 So steps that bring a node back to where it was, such as a ping and its pong, are left out. They may still matter,
 because they restart timers; the diagram never calls them irrelevant.
 
-If the run ends in a loop (see `repetition`), this applies to the steps before it. One round of the loop follows them.
+The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
+goal in time. Such a run often ends in a *loop* that repeats the same steps (see `repetition`). The diagram then shows
+the causes of the loop (the *way in*), and one *round* of it.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from coreto.exercises.repetition import Loop, find_loop, path_of
 from coreto.exercises.trace import FAULT_KINDS, Report, Run, Step, StepKind
 
 SHORT_STEPS = 12
-"""A counterexample of up to this many steps is read at a glance."""
+"""A diagram of up to this many steps counts as short: it is read at a glance."""
 WHOLE_STEPS_MAX = 40
 """A counterexample of up to this many steps is shown whole."""
 LAST_STEPS_PER_NODE = 3
@@ -32,7 +35,7 @@ LAST_STEPS_PER_NODE = 3
 def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
     """Return the steps of an inspected run that lead to its failure, and all faults.
 
-    A long way into a loop is abridged, so that the round is not buried.
+    With `is_abridged`, a long way into a loop is shortened, so that the reader still finds the round.
     """
     assert run.failure is not None
     roots = [*run.failure.evidence, *last_timer_steps(run), *_interrupted_steps(run)]
@@ -44,6 +47,8 @@ def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
     for node_steps in steps_of_stuck_nodes(run):
         roots += node_steps[-LAST_STEPS_PER_NODE:]
     steps = _with_causes(run, roots)
+    # While the diagram stays short, add context: the starts that set its timers, the arrivals of its messages, and then
+    # the arrivals of the answers to those.
     for find_extras in (_timer_setters, _arrivals, _arrivals):
         if len(steps) < SHORT_STEPS:  # there may be room for more
             more_roots = roots + find_extras(run, steps)
@@ -65,6 +70,7 @@ def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
     senders = [step.cause for step in loop.round if step.cause and step.kind is StepKind.MESSAGE]
     repeated_paths = set(map(path_of, loop.round))
     earlier_roots = {*roots, *(sender for sender in senders if path_of(sender) not in repeated_paths)}
+    # With `is_late`, `_with_causes` explains the last state of every node, which here is its state as the loop begins.
     chosen = _with_causes(
         Run(steps, run.failure._replace(is_late=True)), [step for step in steps if step in earlier_roots]
     )
@@ -72,7 +78,10 @@ def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
 
 
 def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step]:
-    """Keep the faults and the roots; then the last step of each path; then the latest of the others."""
+    """Keep the faults and the roots, and fill up to `count_max` with other steps, the latest first.
+
+    The last step of each path through the learner's code (`repetition.path_of`) is preferred to its repetitions.
+    """
     last_of_each_path = set({path_of(step): step for step in steps}.values())
     essential = {step for step in steps if step in roots or step.kind in FAULT_KINDS}
     others = sorted((step for step in steps if step not in essential), key=last_of_each_path.__contains__)
@@ -115,7 +124,10 @@ def last_timer_steps(run: Run) -> list[Step]:
 
 
 def is_first_timer(step: Step) -> bool:
-    """Whether this is a timer that its node set at its first start. Its sentence can say so, in place of a step."""
+    """Whether this step is the firing of a timer that its node set at its first start.
+
+    The diagram then needs no row for that start: it adds "set at its start" to the timer's row.
+    """
     return step.kind is StepKind.TIMER and step.cause is not None and step.cause.kind is StepKind.START
 
 
@@ -157,8 +169,9 @@ def _has_report(steps: list[Step]) -> bool:
 
 
 def _with_causes(run: Run, roots: Iterable[Step]) -> set[Step]:
+    """Return the roots, all their direct and indirect causes, and all faults."""
     assert run.failure is not None
-    lanes = {node: _Lane(run, node) for node in {step.node for step in run.steps} - {0}}
+    lanes = {node: _Lane(run, node) for node in {step.node for step in run.steps} - {0}}  # node 0 is the network
     pending = list(roots)
     if run.failure.is_late:  # the cause is something that did not happen, so the state of every node counts
         for steps in _last_lives(run):
@@ -178,18 +191,22 @@ def _with_causes(run: Run, roots: Iterable[Step]) -> set[Step]:
 
 
 class _Lane:
-    """The steps of one node. What is left out between two chosen ones has no lasting effect on its state."""
+    """The steps of one node, and which of them are chosen for the diagram. A *position* is an index into these steps.
+
+    Invariant: the steps that are left out between two chosen ones, taken together, do not change the node's state
+    (before a crash: its disk). So the diagram explains every value that it shows.
+    """
 
     def __init__(self, run: Run, node: int) -> None:
         self._steps = [step for step in run.steps if step.node == node]
         self._positions = {step: position for position, step in enumerate(self._steps)}
         self._states: list[Hashable] = []
-        """The state after each step. It includes the number of crashes, so no loop spans a crash."""
+        """The state after each step. It includes the number of crashes, so states before and after a crash differ."""
         self._disks = [step.state.disk for step in self._steps if step.state]
         self._positions_by_state: dict[Hashable, list[int]] = {}
         self._first_firings: dict[Hashable, Step] = {}
         self._chosen = [0]
-        """Positions in order. The first start is the base of all steps, and is not shown for that."""
+        """The chosen positions, in order. The node's first start is always among them, but is not shown for that."""
         crash_count = 0
         for position, step in enumerate(self._steps):
             assert step.state is not None
@@ -206,7 +223,7 @@ class _Lane:
         return step.kind is StepKind.TIMER and self._first_firings[self._firing(step)] is not step
 
     def choose(self, step: Step) -> list[Step]:
-        """Return the further steps that are needed to join this one to its chosen neighbours."""
+        """Choose this step. Return the further steps that had to be chosen to keep the invariant."""
         return self._choose(self._positions[step])
 
     def choose_end(self) -> list[Step]:
@@ -225,7 +242,11 @@ class _Lane:
         return [self._steps[new_position] for new_position in needed]
 
     def _path(self, start: int, stop: int) -> list[int]:
-        """Return the positions that lead from the state after `start` to that before `stop`, without loops."""
+        """Return the positions that lead from the state after `start` to the state before `stop`, without detours.
+
+        It works backwards, and each time takes the earliest step after `start` that reached the needed state. If the
+        states after the positions 0 to 4 are A B A C C, then `_path(0, 5)` is [3].
+        """
         path: list[int] = []
         while True:
             if stop < len(self._steps) and self._steps[stop].kind is StepKind.CRASH:  # only the disk survives it

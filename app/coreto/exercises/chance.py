@@ -1,6 +1,7 @@
-"""Gives the learner a `random` that starts from another seed in each handler.
+"""Gives the learner's code its own module `random`, which `node_driver` seeds anew for each call of a handler.
 
-Seeding costs a quarter of a step's time, and most handlers draw nothing. So it waits for the first number.
+So a run is repeatable, and removing a fault from it does not shift all later random numbers. Seeding would cost a
+quarter of a step's time, and most handlers draw nothing. So it is put off until a handler draws its first number.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from types import ModuleType
 from typing import Any
 
 _SHARED_GENERATOR = random.seed.__self__  # type: ignore[attr-defined]
+"""The hidden `Random` of the standard library. Functions such as `random.uniform` are its bound methods."""
 
 
 class LazyRandom(random.Random):
@@ -19,7 +21,7 @@ class LazyRandom(random.Random):
 
     def seed_later(self, seed: int) -> None:
         self._waiting_seed = seed
-        self.gauss_next = None
+        self.gauss_next = None  # `gauss` keeps a number for its next call, and `seed` would discard that too
 
     def seed(self, a: Any = None, version: int = 2) -> None:  # noqa: ANN401 -- as in `Random`
         self._waiting_seed = None

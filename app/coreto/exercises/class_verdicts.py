@@ -1,4 +1,7 @@
-"""Judges the files of a whole class, several at a time. Each has its own process, so a bad one stops no other."""
+"""Judges the exercise files of a whole class, several at a time, for `coreto simulate FOLDER`.
+
+Each file has its own child process, so an endless loop or a crash in one stops no other.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +19,13 @@ from coreto.exercises.worker_process import PYTHON_ENDED
 from coreto.texts import _
 
 STEPS_PER_SEED = 150_000
-"""The work that one file may need. The slowest worked solution needs about a fortieth."""
+"""Calls of handlers that one file may use for each seed. The slowest of our own solutions needs about a fortieth."""
 SECONDS_PER_SEED = 18
-"""Processor time only ends a file whose handlers are very slow."""
+"""The same in processor time. It is so generous that only a file with very slow handlers meets this limit first."""
 SEEDS_MIN = 200
 """A search of fewer seeds gets the limits of this many, because shrinking a failure takes work too."""
 NOT_JUDGED = "not-judged"
-"""The rule of a file that could not be read or run. Like `TOO_SLOW`, it is no verdict on her algorithm."""
+"""The `Failure.rule` of a file that could not be read or run. Like `TOO_SLOW`, it says nothing about the algorithm."""
 
 
 class HandIn(NamedTuple):
@@ -49,13 +52,13 @@ class FileVerdict:
     name: str
     exercise: str | None = None
     level_count: int | None = None
-    """The levels that were to be tested."""
+    """How many levels were to be tested."""
     passed_levels: list[int] = field(default_factory=list)
     failure: Failure | None = None
     failed_level: int | None = None
     failed_seed: int | None = None
     messages: float | None = None
-    """The average in a run of level 1, if that level has passed."""
+    """The average number of messages that the nodes send in a run of level 1, if that level has passed."""
 
     @property
     def result(self) -> str:
@@ -71,6 +74,7 @@ def judge_class(
     seed_count = max(assignment.seeds.stop - assignment.seeds.start, SEEDS_MIN)
     limits = Limits(total_seconds=SECONDS_PER_SEED * seed_count, total_steps=STEPS_PER_SEED * seed_count)
     futures: list[Future[FileVerdict]] = []
+    # At Ctrl-C, `cancellations` exits first and kills the child processes. Otherwise `threads` would wait for them.
     with ThreadPoolExecutor(jobs, "class") as threads, ExitStack() as cancellations:
         for hand_in in hand_ins:
             pool = WorkerPool(Path(hand_in.name), hand_in.source, limits=limits)
@@ -93,7 +97,7 @@ def _judge_file(hand_in: HandIn, assignment: Assignment, pool: WorkerPool) -> Fi
             _test_levels(verdict, assignment, pool)
         except FailureError as error:
             verdict.failure = error.failure
-        except OSError as error:  # her code has broken its worker, or none could start
+        except OSError as error:  # the student's code has broken its worker, or none could start
             reason = str(error).strip().rpartition("\n")[2]
             verdict.failure = Failure(NOT_JUDGED, _("Coreto could not run this file: {reason}", reason=reason))
     return verdict

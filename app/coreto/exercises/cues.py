@@ -1,4 +1,8 @@
-"""Recognizes the cues of `strikes` in the steps of a run. It compares messages, and never reads them."""
+"""Recognizes the moments at which the adversary may inject a fault, such as "a node has reported something new".
+
+These are the *cues*; `strikes.Cue` defines each kind. A message is only compared with earlier ones, byte for byte, and
+never decoded. So the cues work with any algorithm that a learner writes.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,16 @@ from coreto.exercises.trace import Report, Send, Step, StepKind, Store
 
 
 class CueFinder:
-    """Must see every handler's step, in order."""
+    """Remembers what each node has sent and reported. It must see every handler's step, in order."""
 
     def __init__(self) -> None:
         self._outputs_ever: defaultdict[int, set[str | bytes]] = defaultdict(set)
-        """What each node has reported and sent."""
+        """For each node: its reports (as text) and its messages (as bytes) in the whole run."""
         self._outputs_since_start: defaultdict[int, set[str | bytes]] = defaultdict(set)
+        """The same, since the node's last start."""
 
     def cues_in(self, step: Step) -> list[Cue]:
+        """Return the cues that this step gives. `STORE` appears once for each store."""
         since_start = self._outputs_since_start[step.node]
         if step.kind is StepKind.RESTART:
             since_start.clear()
@@ -42,6 +48,7 @@ class CueFinder:
         return [Cue.REPORT, Cue.LEARNING if reporters else Cue.NEWS]
 
     def _cues_of_sends(self, step: Step, fresh_sends: list[Send]) -> list[Cue]:
+        """`fresh_sends` are the step's messages that its node has not sent since its last start."""
         partner = partner_of(step)
         ever = self._outputs_ever[step.node]
         is_answer = any(send.receiver == partner and send.packed not in ever for send in fresh_sends)
@@ -56,7 +63,10 @@ class CueFinder:
 
 
 def partner_of(step: Step) -> int | None:
-    """Return the other node whose message has caused the step, directly or through a very short timer."""
+    """Return the other node whose message has caused the step, directly or through a very short timer.
+
+    A handler may leave its reaction to a timer, as in `set_timer("heartbeat", 0)` after the winning vote.
+    """
     if step.kind is StepKind.TIMER and step.cause is not None and step.time - step.cause.time <= LATENCY_MAX:
         step = step.cause
     if step.kind is StepKind.MESSAGE and step.cause is not None and step.cause.node != step.node:

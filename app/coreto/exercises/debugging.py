@@ -1,4 +1,8 @@
-"""The learner's output and her `breakpoint()`. Both reach the terminal only in the run that she debugs."""
+"""Handles the learner's `print()` and `breakpoint()`.
+
+They work only in the one run that she debugs, with `coreto simulate --seeds N`. While Coreto tries many seeds, her
+output is dropped and her breakpoints do nothing.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,10 @@ from coreto.texts import _
 
 
 class Console(io.TextIOBase):
-    """Her standard output and standard error. So `print` formats its values in every run, and raises as it would."""
+    """Replaces her standard output and standard error, and begins each line with the virtual time and the node.
+
+    `print` itself is never replaced. So a `print` that raises an exception does so in every run, shown or not.
+    """
 
     encoding = "utf-8"
 
@@ -31,18 +38,18 @@ class Console(io.TextIOBase):
                 yield
             finally:
                 if self._terminal is not None:
-                    sys.settrace(None)  # the debugger's `n` ends with the run
+                    sys.settrace(None)  # if she was stepping in the debugger, it must not stop in the next run
                     self._end_line()
 
     def write(self, text: str) -> int:
-        length = str.__len__(text)
+        length = str.__len__(text)  # raises TypeError for bytes, as a real text stream does
         if self._terminal is not None:
             for line in io.StringIO(text, newline="\n"):
                 self._show(self._label() + line if self._is_at_line_start else line)
         return length
 
     def reconfigure(self, **_options: object) -> None:
-        """Files written on Windows often choose an encoding with this."""
+        """Do nothing. Programs written on Windows often call `sys.stdout.reconfigure(encoding=…)`."""
 
     def breakpoint(self, *_arguments: object, **_options: object) -> None:
         if self._terminal is not None:
@@ -69,7 +76,7 @@ class Console(io.TextIOBase):
 
 
 def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the class exists only here
-    import pdb  # takes as long to load as a starter takes to fail
+    import pdb  # imported late, because it is slow to load and most runs need no debugger
 
     class Debugger(pdb.Pdb):
         """Stops only in her file."""
@@ -83,7 +90,7 @@ def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the
 
         def do_quit(self, arg: str) -> bool:
             terminal.flush()
-            monitor.quit()  # the usual exception could be caught by her code
+            monitor.quit()  # `pdb` would raise `BdbQuit`, which her code could catch
 
         do_q = do_exit = do_EOF = do_quit  # noqa: N815 -- the names of `pdb`
 

@@ -1,8 +1,12 @@
-"""Stops a run whose traffic grows without end, and lets traffic pass that is only heavy.
+"""Fails a run whose traffic grows without end (a *flood*), but not one whose traffic is only heavy.
 
-A right program can multiply duplicates for a while: a Raft that answers each reply with the next entry quadruples its
-messages in every round trip, until the follower has caught up. So the network stops duplicating once it is busy. What
-still grows after that is the program's own doing.
+Traffic is measured in *actions*: the nodes' calls of `send`, `set_timer`, `store` and `report`. They are counted for
+each *tick*, a quarter of a virtual second. A flood is either too many actions in one tick, or heavy (*busy*) traffic
+that keeps growing after the faults are over.
+
+A correct program can multiply duplicates for a while: a Raft that answers each reply with the next entry quadruples its
+messages in every round trip, until the follower has caught up. So the simulation stops duplicating messages once the
+traffic is busy. If it still grows after that, the program is the cause.
 """
 
 from __future__ import annotations
@@ -14,21 +18,21 @@ from coreto.exercises.trace import FLOOD, Failure, FailureError, Misuse, SetTime
 from coreto.texts import _
 
 TICK_SECONDS = 0.25
-"""Time between two looks at the goal and the traffic."""
+"""Virtual time between two checks of the judge's goal and of the traffic."""
 BUSY_ACTIONS = 1000
-"""More actions in one tick make the network busy. The worked solutions stay below 200."""
+"""More actions than this in one tick are busy traffic. Our own solutions of the exercises stay below 200."""
 ACTIONS_PER_TICK_MAX = 20_000
-"""Only messages or timers that multiply reach this, or a timer that leaves no time."""
+"""Only messages or timers that multiply reach this, or a timer of almost 0 s that keeps setting itself."""
 GROWING_SECONDS_MAX = 5
 GROWTH_MIN = 1.02
 """Without faults, busy traffic that grows by this factor in each of `GROWING_SECONDS_MAX` seconds is a flood."""
 EXAMINED_STEPS = 1000
-"""So many of a flood's last steps decide whether a line is to blame."""
+"""`with_evidence` examines this many of a flood's last steps."""
 _TICKS_PER_SECOND = round(1 / TICK_SECONDS)
 
 
 class FloodGuard:
-    """Counts the actions of all nodes."""
+    """Counts the actions of all nodes. With `expects_flood`, growth is a flood even before the traffic is busy."""
 
     def __init__(self, *, expects_flood: bool = False) -> None:
         self._expects_flood = expects_flood
@@ -36,17 +40,23 @@ class FloodGuard:
         self._action_count = 0
         """Actions since the last tick."""
         self._calm_counts: list[int] = []
-        """The actions of each tick after the last fault."""
+        """The number of actions in each tick since the faults ended."""
         self._counts_by_line: Counter[int] = Counter()
+        """For each line of the learner's file: the further steps that it has caused since the traffic became busy."""
 
     def count(self, line: int, *, causes_step: bool) -> None:
-        """Only an action that causes a further step can be to blame. Setting a running timer anew causes none."""
+        """Count an action in this line of the learner's file. Raise `Misuse` if the tick has too many.
+
+        `causes_step` says whether the action adds a call of a handler. A send does; restarting a running timer does
+        not.
+        """
         self._action_count += 1
         if self._action_count > BUSY_ACTIONS:
             self.was_busy = True
         if not self.was_busy:
             return
         self._counts_by_line[line] += causes_step
+        # The failure names the line that raises it, so wait until the line that causes the most steps runs again.
         if self._action_count > ACTIONS_PER_TICK_MAX and line == self._busiest_line():
             sentence = _(
                 "This is a flood: more than {count} messages, timers and other actions in {seconds} s. "
@@ -65,6 +75,7 @@ class FloodGuard:
         """Whether busy traffic has grown in the last second. Raise `FailureError` if it has done so for too long."""
         if not self.was_busy and not self._expects_flood:
             return False
+        # Sum the ticks of each of the last whole seconds. A stop is the index at which one such second ends.
         stops = range(len(self._calm_counts), _TICKS_PER_SECOND - 1, -_TICKS_PER_SECOND)[: GROWING_SECONDS_MAX + 1]
         counts = [sum(self._calm_counts[stop - _TICKS_PER_SECOND : stop]) for stop in stops]  # the newest first
         has_grown = [later > earlier * GROWTH_MIN for later, earlier in pairwise(counts)]
@@ -84,10 +95,12 @@ class FloodGuard:
 
 
 def with_evidence(flood: Failure, steps: list[Step], handler_lines: set[int]) -> Failure:
-    """Return the flood with a line only if that line is certainly a cause. The busiest one is often a right answer.
+    """Return the failure with a line of the learner's file only if that line is certainly a cause of the flood.
 
-    Either one handler has flooded by itself, or a line of a handler feeds itself: its message or timer makes the same
-    line run again. A line in another method proves nothing, because all messages may pass one `broadcast`.
+    The busiest line is often innocent: it may be the correct answer to messages that another line sends too often. So a
+    line is named in two cases only. Either one call of a handler has flooded by itself, or the line feeds itself: its
+    message or timer makes the same line run again. That proves nothing for a line outside the four handlers
+    (`handler_lines`), because all messages may pass through one helper such as `broadcast`.
     """
     if len(steps[-1].actions) > ACTIONS_PER_TICK_MAX // 2:
         return flood

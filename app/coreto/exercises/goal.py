@@ -1,6 +1,8 @@
-"""Decides liveness: once the faults are over, the nodes must reach the judge's goal in time, and keep it.
+"""Decides when a run has passed, or has failed because the nodes never did their job (liveness).
 
-How long they must keep it depends on their timers. An election that starts anew every 3 s looks settled for 2 s.
+Each judge has a *goal*, such as "all nodes name the same coordinator". Once the faults are over, the nodes must reach
+it before a deadline, and then *hold* it. How long they must hold it depends on their timers: an election that wrongly
+starts anew every 3 s would look settled to a judge that watches for only 2 s.
 """
 
 from __future__ import annotations
@@ -12,18 +14,20 @@ from coreto.exercises.trace import Failure, FailureError
 from coreto.texts import _
 
 AIMED_GOAL_SECONDS = 2 * GOAL_SECONDS
-"""An aimed run leaves more to repair than a blind one, and must not fail a program that is only slow."""
+"""The deadline after faults that were aimed at the worst moments (`strikes`). These leave more to repair than random
+ones, and a correct but slow program must pass."""
 LONG_GOAL_SECONDS = 9 * GOAL_SECONDS
-"""After a long run, a node may lack dozens of texts, and a right program may send it one with each heartbeat."""
+"""The deadline in `long_runs`. A node may lack dozens of chat messages, and get only one with each heartbeat."""
 HOLD_TIMERS = 3
 HOLD_SECONDS_MIN, HOLD_SECONDS_MAX = 2.0, 20.0
 """The goal must hold for `HOLD_TIMERS` times the longest timer of the run, within these limits."""
 LONG_HOLD_PERIOD = 20
-"""One seed in so many holds for the maximum, because a node may count many short timers before it acts."""
+"""For one seed in this many, the goal must hold for `HOLD_SECONDS_MAX`. The longest timer can mislead: a node may count
+many short timers before it acts."""
 
 
 class GoalWatch:
-    """Looks at the goal at each tick."""
+    """Checks the goal of one run. The simulation calls `has_held` at regular intervals of virtual time."""
 
     def __init__(self, judge: Judge) -> None:
         schedule = judge.schedule
@@ -34,6 +38,7 @@ class GoalWatch:
         is_held_long = schedule.seed % LONG_HOLD_PERIOD == LONG_HOLD_PERIOD // 2 and not schedule.strikes
         self._hold_seconds_min = HOLD_SECONDS_MAX if is_held_long else HOLD_SECONDS_MIN
         self._met_since = math.inf
+        """The time since which the goal has been met without a break; infinite while it is not met."""
 
     def has_held(self, now: float, longest_timer: float) -> bool:
         """Return whether the run may end. Raise `FailureError` if the goal is missing after its deadline."""
@@ -41,6 +46,7 @@ class GoalWatch:
         if now < calm_since:
             return False
         deadline = calm_since + self._goal_seconds
+        # The goal may have been lost and met again between two calls. Holding it then begins anew.
         if lapse := self._judge.lapse_since(self._met_since):
             self._met_since = math.inf
             if lapse.evidence[-1].time >= deadline:

@@ -1,7 +1,8 @@
-"""Decides what the learner's `import` gives her.
+"""Decides what an `import` in the learner's file returns.
 
-A node may use only modules that have no clock, file or network. Ordinary files import others too, for a type or for a
-block under `if __name__ == "__main__"`. So such an import gives a stand-in, and only its use is refused.
+A node may use only modules that have no clock, file or network. Learners import others too, for a type annotation or
+for a block under `if __name__ == "__main__"`. So `import socket` succeeds, but returns a *stand-in* object, and the run
+fails only if a node uses that object.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ REPLACEMENTS = {
     "msgpack": _USE_SEND,
     "pdb": N_("To stop in the debugger, call breakpoint()."),
 }
+"""Advice on what to use in place of a forbidden module."""
 
 
 class UnavailableModuleError(ModuleNotFoundError):
@@ -76,7 +78,9 @@ def import_function(monitor: Monitor, generator: LazyRandom) -> Callable[..., ob
         level: int = 0,
     ) -> object:
         package = "." * level + name.partition(".")[0]
-        is_for_python = isinstance(fromlist, list)  # C code imports through her builtins too, and passes a list
+        # Python's own C code also imports through this function, while her code is running. It passes a list as
+        # `fromlist`, which an `import` statement never does. Such an import gets the real module.
+        is_for_python = isinstance(fromlist, list)
         if package == name and name in private_modules and not is_for_python:
             return private_modules[name]
         if is_for_python or package in STANDARD_MODULES or package == "coreto":
@@ -102,12 +106,13 @@ def _stand_in(refuse: Callable[[], NoReturn]) -> object:
     """Return an object that can be named, also in an annotation such as `zmq.Socket | None`, but not used."""
 
     def attribute(stand_in: object, name: str) -> object:
-        if name == "__all__":
+        if name == "__all__":  # `from socket import *`
             refuse()
         if name.startswith("__"):
             raise AttributeError(name)
         return stand_in
 
+    # A call, a comparison, arithmetic or subclassing is refused. `|` and `[]` occur in annotations, so they pass.
     uses = "call bool str iter len contains index float lt le gt ge add radd sub rsub mul rmul truediv mro_entries"
     members: dict[str, object] = {f"__{use}__": lambda *_arguments, **_options: refuse() for use in uses.split()}
     members |= {f"__{use}__": lambda stand_in, _other: stand_in for use in ("or", "ror", "getitem")}

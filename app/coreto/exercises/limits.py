@@ -1,10 +1,14 @@
-"""Limits the memory of a child process, and the processor time of each handler in it.
+"""Stops a learner's code that loops forever or uses too much memory, and names the line at which it did.
 
-A thread looks at her code 20 times a second. At a limit it reports her line and ends the process, so no `except` helps.
+Her code runs in the main thread of a child process (`worker`). The thread of `Watchdog` samples that thread's stack 20
+times a second. At a limit, it reports her line and ends the whole process, because she could catch an exception.
 
-That thread cannot run during one long call into C, such as `sum(itertools.count())`. Two backstops need no Python:
-the system refuses memory a little above the limit (Linux and Windows do), and a timer that the thread keeps resetting
-makes `faulthandler` print the stack and end the process. On Windows that timer counts real time.
+The watchdog's thread cannot run during one long call into C, such as `sum(itertools.count())`. Two *backstops* work
+without Python:
+
+- The operating system refuses memory a little above the limit (Linux and Windows do).
+- The watchdog keeps resetting a timer. If that timer expires, `faulthandler` prints the stack and ends the process. The
+  timer counts processor time, but real time on Windows.
 """
 
 from __future__ import annotations
@@ -31,22 +35,26 @@ from coreto.texts import _
 
 MIB = 1 << 20
 SPARE_MIB = 384
-"""The system's limit is this much higher than ours. It counts reserved memory too, and the thread needs room."""
+"""The operating system's limit on memory is this much higher than the watchdog's. It also counts memory that is only
+reserved, and the watchdog needs some to write its report."""
 SAMPLE_SECONDS = 0.05
 GROWTH_MIB = 4
-"""The system's work for memory that grows by this much between two looks does not count as her time. So a slow system
-does not turn a failure of memory into one of time."""
+"""If memory grows by more than this between two samples, the kernel's time in between does not count as her time.
+Otherwise, where allocating is slow, a list that grows without end would be reported as an endless loop."""
 BACKSTOP_SECONDS = 3.0 if sys.platform == "win32" else 0.5
-"""The timer waits this much longer than the thread would."""
+"""The backstop's timer is this much longer than the limit of a handler, so that the watchdog normally comes first."""
 WAITING_SECONDS_MAX = 180
-"""With a limit on the total, this is the real time that one handler may wait."""
+"""Real seconds for which one handler may block without using the processor. This applies only if `Limits.total_seconds`
+is set, as it is when a whole class is judged."""
 QUIT_STATUS = 130
+"""The exit status of a worker that ends without a result, for example after `q` in the debugger."""
 TOO_SLOW = "too-slow"
-"""The rule of a search that has used up `Limits.total_seconds` or `total_steps`. It is no verdict."""
+"""The `Failure.rule` of a file that has used up `Limits.total_seconds` or `total_steps`. It neither passes nor
+fails."""
 
 
 class Limits(NamedTuple):
-    """What her code may use. A handler of a worked solution takes less than a millisecond."""
+    """What her code may use. A handler of our own solutions takes less than a millisecond."""
 
     handler_seconds: float = 3.0
     memory_mib: int = 1024
@@ -102,14 +110,16 @@ class Watchdog(Monitor):
         """Handlers that were called in all finished runs."""
         self._ending = threading.Lock()
         self._is_resting = False
+        """True while she is at the debugger's prompt, where no time counts."""
         self._watched_step: Step | None = None
         self._watched_since = 0.0
+        """The processor time at which `_watched_step` was first sampled."""
         self._memory = 0
         self._system_seconds = 0.0
         self._sample_count = 0
-        """Looks at the watched step."""
+        """How many samples in a row have found her code in `_watched_step`."""
         self._lines_by_frame: dict[FrameType, set[int]] = {}
-        """Her frames that were on the stack at each recent look, and their lines."""
+        """Her frames that were on the stack in every recent sample, innermost first, and the lines seen in each."""
 
     def start(self, stack_file: IO[bytes]) -> None:
         """`stack_file` receives the stack if the process crashes, or the timer ends it."""
@@ -147,12 +157,13 @@ class Watchdog(Monitor):
     def _watch(self) -> None:
         while self._is_parent_alive():
             time.sleep(SAMPLE_SECONDS)
-            with suppress(MemoryError):  # her code is about to get one too
+            with suppress(MemoryError):  # her code will get a MemoryError too, and `note_error` reports that
                 self._reset_backstop()
                 self._look()
         self.quit()
 
     def _look(self) -> None:
+        """Take one sample of the memory and of the main thread's stack, and end the process if a limit is exceeded."""
         memory, system_seconds = peak_memory(), os.times().system
         if memory > self._memory + GROWTH_MIB * MIB:
             self._watched_since += system_seconds - self._system_seconds
@@ -178,14 +189,20 @@ class Watchdog(Monitor):
         self._lines_by_frame = {}
 
     def _check_time(self, frames: list[FrameType]) -> None:
+        """End the process if the handler has run for too long, and name the line of its loop.
+
+        The loop is in the innermost frame that stays on the stack; functions that it calls come and go.
+        """
         limit = self._limits.handler_seconds
         seconds = time.process_time() - self._watched_since
-        earlier = self._lines_by_frame if seconds > limit / 3 else {}  # the endless loop may begin after others
+        # Forget the samples of the first third of the limit: the handler may finish other loops before the endless one.
+        earlier = self._lines_by_frame if seconds > limit / 3 else {}
         lasting_frames = [frame for frame in frames if frame in earlier] or frames
         self._lines_by_frame = {frame: earlier.get(frame, set()) | {frame.f_lineno} for frame in lasting_frames}
         if seconds > limit:
             frame, lines = next(iter(self._lines_by_frame.items()))
             lines = set(filter(None, lines)) or {frame.f_code.co_firstlineno}  # the jump of a loop may have no line
+            # Python names the hidden argument of a comprehension's or generator expression's frame ".0".
             is_comprehension = frame.f_code.co_varnames[:1] == (".0",)
             self._end(self._limits.time_failure(min(lines) if is_comprehension else line_of_loop(self._source, lines)))
 
@@ -200,7 +217,7 @@ class Watchdog(Monitor):
 
     def _end(self, failure: Failure) -> NoReturn:
         with self._ending:
-            self._report(self.refusal or failure)  # a loop may go on only because it catches a refusal
+            self._report(self.refusal or failure)  # a `Misuse` that her loop keeps catching is the real cause
             os._exit(1)
 
 

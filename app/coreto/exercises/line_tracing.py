@@ -1,4 +1,7 @@
-"""Records which lines of the learner's file a handler passes."""
+"""Records which lines of the learner's file a handler passes.
+
+`repetition` compares steps by these lines, to find what a stuck run repeats.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Draws runs in which a chat gets dozens of texts, as it does on a server.
+"""Plans of runs in which the learner's chat gets dozens of messages (*texts*), as it would as a real server.
 
-Each node gets a new text whenever all earlier ones are confirmed and shown. So a slow program is never overloaded.
+They find bugs that need a long log, such as a chat that shows only its last 30 texts. Each node gets a new text only
+when all earlier ones are confirmed and shown, so a slow program is never overloaded. `strikes` defines the notation.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from coreto.exercises.strikes import ROTATIONS, Cue, Harm, Move, Strike, Victims
 
 ROUNDS = 12
 _TEXTS = Strike(Cue.GOAL, (Move(Harm.REQUEST, Victims.ALL),))
+"""One round: wait until the judge's goal is met, then give every node a new text."""
 
 
 def draw_conversation(_random: Random, seed: int) -> Schedule:
@@ -24,6 +26,7 @@ def draw_absence(random: Random, seed: int) -> Schedule:
     """Keep one node down during most of the texts, perhaps from the start. Then restart one node, or all."""
     rounds_before = random.choice((0, 1, 2))
     missed_rounds = ROUNDS - rounds_before - 1
+    # The node stays down for `missed_rounds` strikes, and restarts with the one after them.
     outage = Strike(Cue.GOAL, (Move(Harm.CRASH, Victims.ACTOR, missed_rounds + 1),), 0.0, random.randrange(ROTATIONS))
     restart = Move(Harm.CRASH, random.choice((Victims.ACTOR, Victims.OTHERS, Victims.ALL)), 0)
     strikes = (

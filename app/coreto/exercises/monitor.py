@@ -1,4 +1,8 @@
-"""Knows where the learner's code is running, and keeps its first refusal where no `except` of hers can reach it.
+"""Tracks which step of a run the learner's code is in, and finds her lines in stacks and tracebacks.
+
+It also keeps the first *refusal*: the failure that results if her code does what a node cannot do, such as opening a
+file or sending to a node that does not exist. Coreto raises `Misuse` then, but a bare `except:` of hers could swallow
+that. So the refusal is noted here, and fails the run when her handler returns.
 
 This base class sets no limits, so it suits trusted programs. In a child process, `limits.Watchdog` takes its place.
 """
@@ -21,26 +25,28 @@ class Monitor:
 
     def __init__(self, path: Path) -> None:
         self.file_name = str(path.absolute())
-        """The name in her frames. The packaged program would look for a relative path among its own files."""
+        """The file name in her stack frames. It is absolute, because the packaged program would look for a relative
+        path among its own files."""
         self.schedule: Schedule | None = None
         self.step: Step | None = None
         """The running step, or else the last one. None while her file is loading."""
         self.call_count = 0
         """Handlers that were called in this run, including the running one."""
         self.caches: dict[object, object] = {}
-        """The cached functions of the running node; see `caches`."""
+        """The `functools` caches of the running node; see the module `caches`."""
         self.refusal: Failure | None = None
         self.is_tracing = False
         """Whether each step records its lines."""
         self.stop_at: tuple[int, Failure] | None = None
-        """In the replay of a run that met a limit: the call that fails instead of running."""
+        """A `call_count` and a failure. That call of a handler is not made, and fails in this way instead. So a run
+        that ended its process, for example with an endless loop, can be replayed up to that point for its diagram."""
 
     def begin_run(self, schedule: Schedule) -> None:
         self.schedule = schedule
         self.call_count = 0
 
     def note_refusal(self, misuse: Misuse) -> None:
-        """Call this while her frame is still on the stack."""
+        """Keep the first refusal, with her line. Call this while her frame is still on the stack."""
         if self.refusal is None:
             lines = (frame.f_lineno for frame in self.frames_in(sys._getframe()))
             self.refusal = Failure(misuse.rule, str(misuse), line=next(lines, None))
@@ -70,14 +76,14 @@ class Monitor:
         return lines[-1] if lines else None
 
     def note_error(self, error: BaseException | None) -> None:
-        """Her code has raised this, and may catch it."""
+        """Called with each exception in her code, caught or not. Ctrl-C is raised again, so she cannot hide it."""
         if isinstance(error, KeyboardInterrupt):
             raise error
 
     def resting(self) -> AbstractContextManager[None]:
-        """Return a block in which no time counts."""
+        """Return a context in which the limits on time are suspended, for the debugger's prompt."""
         return nullcontext()
 
     def quit(self) -> NoReturn:
-        """End without a verdict."""
+        """End the test without a result, as after `q` in the debugger."""
         raise KeyboardInterrupt

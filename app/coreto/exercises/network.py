@@ -20,10 +20,16 @@ class _HeldMessage(NamedTuple):
 
 
 class Network:
-    """Knows each fault by its step, so that the run's record shows how long the fault has really lasted."""
+    """Delivers each message after its link's latency, unless a fault loses, delays or duplicates it.
+
+    A fault is passed as the `Step` that records it in the run; `step.subject` is the `LinkFault` or `Partition`. If the
+    adversary ends a fault early, or decides its delay later, that subject is replaced. So the record shows the fault as
+    it really happened.
+    """
 
     def __init__(self, schedule: Schedule, scheduler: Scheduler, receive: Callable[[Step, Send], None]) -> None:
         self.may_duplicate = True
+        """False once the traffic is heavy; `flood` explains why."""
         self._scheduler = scheduler
         self._receive = receive
         self._latencies = {(one, two): schedule.latency(one, two) for one in schedule.nodes for two in schedule.nodes}
@@ -54,6 +60,7 @@ class Network:
         self._held_messages[fault_step] = []
 
     def release(self, fault_step: Step, delay: float) -> None:
+        """Deliver the held messages, each `delay` seconds after its normal time."""
         fault_step.subject = replace(fault_step.subject, delay=delay)
         for cause, send, arrival_time in self._held_messages.pop(fault_step):
             self._scheduler.at(arrival_time + delay, partial(self._deliver, cause, send))
@@ -70,7 +77,10 @@ class Network:
                 steps[:] = [step for step in steps if self._scheduler.now < step.time + step.subject.duration]
 
     def transmit(self, step: Step, send: Send) -> None:
-        """Carry a message to its receiver, unless a fault loses it."""
+        """Carry a message to its receiver, unless a fault loses it.
+
+        If faults overlap, a loss wins. Of several delays, or several duplications, the one that began last applies.
+        """
         if not self._link_faults and not self._partitions:
             self._scheduler.after(self._latencies[step.node, send.receiver], partial(self._deliver, step, send))
             return
@@ -103,6 +113,7 @@ class Network:
             self._scheduler.after(latency + fault_step.subject.delay, partial(self._deliver, step, send))
 
     def _deliver(self, cause: Step, send: Send) -> None:
+        # A partition also loses the messages that were already on their way when it began.
         if not self._partitions or not self._is_cut(cause.node, send.receiver):
             self._receive(cause, send)
 

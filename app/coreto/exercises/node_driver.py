@@ -26,7 +26,7 @@ from coreto.texts import _
 PACKED_BYTES_MAX = 16_384
 """Maximum size of a message, a report or a stored value."""
 LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
-"""The same in a long run, where a log has several times as many entries."""
+"""The same in one of the `long_runs`, where a log has several times as many entries."""
 _MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
 _PACKER = msgpack.Packer()
 
@@ -55,7 +55,7 @@ Arguments = ParamSpec("Arguments")
 def _action(
     method: Callable[Concatenate[NodeDriver, Arguments], None],
 ) -> Callable[Concatenate[NodeDriver, Arguments], None]:
-    """Record the refusal of an action before her code can catch it."""
+    """Decorate an action, so that the monitor records its `Misuse` before her code can catch that exception."""
 
     @wraps(method)
     def perform(driver: NodeDriver, /, *arguments: Arguments.args, **options: Arguments.kwargs) -> None:
@@ -69,7 +69,7 @@ def _action(
 
 
 class NodeDriver:
-    """Drives one node through all its lives in one run."""
+    """Drives one node in one run. Each start or restart creates a new object of her class."""
 
     def __init__(self, solution: Solution, computer: Computer, schedule: Schedule, node_id: int) -> None:
         self.monitor = solution.monitor
@@ -80,8 +80,10 @@ class NodeDriver:
         self._bytes_max = LONG_PACKED_BYTES_MAX if schedule.is_long else PACKED_BYTES_MAX
         self._node: Node | None = None
         self._timer_labels: dict[object, str] = {}
-        """For each name of a timer, a text. The computer gets only that, so that a run holds no object of hers."""
+        """She may name a timer with any hashable object. The computer gets only this text for it, because a run is sent
+        to the parent process, which does not have her classes."""
         self._timer_names: dict[str, object] = {}
+        """The reverse: her name for each label."""
         self._caches: dict[object, object] = {}
         self._last_time = 0.0
         self._steps_at_this_time = 0
@@ -101,10 +103,11 @@ class NodeDriver:
         monitor.call_count += 1
         if monitor.stop_at is not None and monitor.stop_at[0] == monitor.call_count:
             return monitor.stop_at[1]._replace(evidence=(step,))
-        # Her random numbers depend on nothing else, so that removing a fault changes little of the run.
+        # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
+        # fault, the steps that this fault did not affect still draw the same numbers.
         seed = hash((self._schedule.seed, self._id, step.time, self._steps_at_this_time))
         solution.generator.seed_later(seed)
-        if solution.uses_statistics:
+        if solution.uses_statistics:  # that module uses the real `random`, and not her copy
             random.seed(seed)
         try:
             if monitor.is_tracing:

@@ -1,4 +1,8 @@
-"""Recognizes Coreto's own starters and worked solutions, also with other comments, docstrings or layout."""
+"""Recognizes a file that is one of Coreto's own, even with other comments, docstrings or layout.
+
+Each exercise has a *starter*, the unfinished file that `coreto learn` writes, and a *worked solution* in the manual.
+When a teacher judges a class, the table says if a student has handed in one of these unchanged.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from enum import Enum, auto
 from coreto.exercises.catalogue import EXERCISES
 
 FORMER_SOLUTIONS = ("944f6f4c8b935c7f",)
-"""The fingerprints of worked solutions that only an earlier release's manual has: the chat up to 0.7."""
+"""Fingerprints of worked solutions that only older manuals have: that of the replicated chat up to release 0.7."""
 
 
 class OurFile(Enum):

@@ -1,4 +1,8 @@
-"""Limits and measures the memory of this process, and measures that of the computer."""
+"""Limits and measures the memory of this process, and measures that of the computer.
+
+The child processes that run a learner's code use this (`limits`). Each function exists for Windows and for POSIX. The
+Windows structures name only the fields that are used; the others are lumped together to keep the offsets right.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +82,7 @@ else:
 
     def limit_memory(size: int) -> None:
         """Let allocations beyond `size` bytes fail, unless a lower limit is set. macOS refuses or ignores this."""
-        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a crash would write all that memory into her folder
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a crash must leave no huge core dump in the folder
         soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_AS)
         if soft_limit == resource.RLIM_INFINITY or soft_limit > size:
             with suppress(ValueError, OSError):

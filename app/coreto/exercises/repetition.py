@@ -1,8 +1,9 @@
-"""Finds what a stuck or flooding run repeats, so that its diagram can show the way in, and then one round.
+"""Finds what a run repeats if its nodes never reach the goal, or if their traffic keeps growing (a *flood*).
 
-Such a run seldom returns to the very same state, because epochs grow and timers are random. So steps are compared by
-their *path*: what caused them, and which lines of her code they passed. The *loop* is the end of the run in which no
-path dies out any more. A *round* has one step for each of its paths.
+The diagram of the failure then shows the repeated steps only once. Such a run seldom returns to the very same state,
+because epochs grow and timers are random. So steps are compared by their *path*: their kind (message, timer, …), and
+the lines of the learner's code that they passed. The *loop* is the last part of the run, after all faults, in which the
+same paths keep occurring. A *round* is a sample of the loop, with a step for each repeated path.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from typing import NamedTuple
 from coreto.exercises.trace import FAULT_KINDS, FLOOD, Run, Step, StepKind
 
 ROUND_STEPS_MAX = 16
-"""A round shows each path at each node. If that takes more steps than these, it shows each path only once."""
+"""A round shows each path once for each node. If that needs more steps than this, it shows each path only once."""
 FLOODING_SHARE = 0.1
-"""A path belongs to the flood if it has this share of the loop's steps."""
+"""In a flood, a path is marked as a cause if it has at least this share of the loop's steps."""
 
 
 class Loop(NamedTuple):
@@ -34,7 +35,10 @@ class Loop(NamedTuple):
 
 
 def find_loop(run: Run, required_steps: Sequence[Step] = ()) -> Loop | None:
-    """Return the loop of an inspected run, if it has one. The round has those of `required_steps` that are in it."""
+    """Return the loop of a failed run whose steps have recorded their lines, if it has one.
+
+    Each of `required_steps` that lies in the loop becomes part of the round.
+    """
     assert run.failure is not None
     is_flood = run.failure.rule == FLOOD
     if not run.failure.is_late and not is_flood:
@@ -46,7 +50,8 @@ def find_loop(run: Run, required_steps: Sequence[Step] = ()) -> Loop | None:
     if not repeated_steps:
         return None
     required_steps = [step for step in required_steps if step in steps]
-    if any(step in run.failure.evidence for step in required_steps):  # the judge's evidence is mostly at the end
+    # The judge's evidence is usually near the end of the run. Take the round from there too, so that they fit together.
+    if any(step in run.failure.evidence for step in required_steps):
         repeated_steps.reverse()
     chosen = _one_of_each([*required_steps, *repeated_steps], _node_and_path, steps)
     if len(chosen) > ROUND_STEPS_MAX:
@@ -68,13 +73,17 @@ def _node_and_path(step: Step) -> Hashable:
 
 
 def _start_of_loop(run: Run, is_flood: bool) -> int:
-    """Skip the faults, the new requests, and each path that the second half of the remaining run lacks."""
+    """Return the position of the loop's first step.
+
+    The loop lies after the last fault and the last new request. A path that does not occur in the second half of that
+    part has stopped repeating, so the loop begins after the last step with such a path.
+    """
     steps = run.steps
     start = _end_of_disturbances(run, is_flood)
     if start == len(steps):
         return start
     middle = bisect_left(steps, (steps[start].time + run.end_time) / 2, lo=start, key=attrgetter("time"))
-    if is_flood:  # its last instant may have most of its steps
+    if is_flood:  # most steps of a flood may come in its last instant, so also halve by the number of steps
         middle = max(min(middle, (start + len(steps)) // 2), start + 1)
     lasting_paths = set(map(path_of, steps[middle:]))
     return max(
@@ -83,6 +92,7 @@ def _start_of_loop(run: Run, is_flood: bool) -> int:
 
 
 def _end_of_disturbances(run: Run, is_flood: bool) -> int:
+    """Return the position after the last start, fault, or request with a new text. A client's retry does not count."""
     end = 0
     network_end = 0.0
     texts = set()
@@ -97,7 +107,7 @@ def _end_of_disturbances(run: Run, is_flood: bool) -> int:
 
 
 def _one_of_each(candidates: list[Step], key: Callable[[Step], Hashable], loop_steps: list[Step]) -> set[Step]:
-    """Return the first candidate with each key. A message comes with the step of the loop that sent it."""
+    """Return the first candidate with each key. For a received message, add the step of the loop that sent it."""
     in_loop = set(loop_steps)
     chosen: set[Step] = set()
     keys = set()

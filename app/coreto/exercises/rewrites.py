@@ -1,8 +1,10 @@
-"""The two changes that Coreto makes to the learner's code. Without them, a seed would not always give the same run.
+"""The two changes that Coreto makes to the syntax tree of the learner's file before it runs the file.
 
-- Python orders a set of objects by their addresses. A loop over such a set gets a fixed order instead. Sets of numbers
-  and strings keep Python's own order, because a child process has a fixed hash seed.
-- An `except` clause first shows its exception to the monitor. Otherwise it could swallow the limit on memory.
+- `for x in items` becomes `for x in __ordered__(items)`. Python orders a set of objects by their addresses, so the same
+  seed would not always give the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's own
+  order, because the child process that runs her code has a fixed hash seed.
+- Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise her code could
+  swallow the `MemoryError` with which it meets the limit on memory.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ _STABLE_TYPES: set[type] = {bool, int, float}
 """Their values have the same hash in every process."""
 if not sys.flags.hash_randomization:
     _STABLE_TYPES |= {str, bytes}
-if sys.version_info >= (3, 12):
+if sys.version_info >= (3, 12):  # before, the hash of None is its address
     _STABLE_TYPES.add(type(None))
 
 
@@ -38,6 +40,7 @@ def inserted_functions(monitor: Monitor) -> dict[str, Callable[..., object]]:
 
 
 def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
+    """Return the tree of a call of `function`, with the line and column of `location`."""
     name = ast.copy_location(ast.Name(function, ast.Load()), location)
     return ast.copy_location(ast.Call(name, list(arguments), []), location)
 

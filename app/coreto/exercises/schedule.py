@@ -1,10 +1,14 @@
 """A schedule is everything that happens to the nodes from outside in one run: faults and requests.
 
-A seed determines a schedule. Times are virtual seconds since the start of the run. Each fault stands alone, so the
-search can remove any of them to find a shorter run that still fails.
+A seed determines a schedule. Times are virtual seconds since the start of the run. No fault depends on another, so
+`shrinking` can remove any of them to find a shorter run that still fails.
 
-A *blind* schedule has its faults at fixed times. An *aimed* one has `strikes` instead, which wait for the nodes. What
-a level and a seed draw for the blind one never changes, so that a command printed by an earlier release still fails.
+There are two kinds. A *blind* schedule has `faults`, at times that are fixed before the run; this module draws them. An
+*aimed* schedule has `strikes` instead: faults that wait until a node does something, such as winning an election, and
+then hit that node. The module `strikes` draws those.
+
+Do not change what a seed draws for a blind schedule, not even the order of the calls of `random`. Coreto prints
+commands that repeat a failure by its level and seed, and they must still do so in later releases.
 """
 
 from __future__ import annotations
@@ -25,16 +29,18 @@ LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
 DELAY_MIN, DELAY_MAX = 0.3, 1.5
 """Seconds that a delay adds."""
 COPY_DELAY_MIN = 0.01
+"""The fewest seconds by which a duplicate follows its original."""
 LINK_FAULT_SECONDS_MAX, PARTITION_SECONDS_MAX, DOWNTIME_MAX = 3.0, 4.0, 3.0
 LONG_DOWNTIME_MAX = 30.0
+"""Takes the place of `DOWNTIME_MAX` in a run with `Schedule.is_long`."""
 TRIGGER_SECONDS = 1.5
 """A crash that waits for its trigger is dropped after this many seconds."""
 QUICK_DOWNTIME = 0.02
-"""A node that restarts so soon is back before anybody misses it."""
+"""A downtime so short that the other nodes' timeouts usually miss it."""
 NODE_COUNTS = (3, 3, 3, 4, 5)
 """Mostly three nodes, because their runs are the easiest to read."""
 AIMED_NODE_COUNTS = (3, 3, 3, 4, 5, 5)
-"""Only with five nodes can a coordinator keep a follower while the others replace it."""
+"""Five nodes are more frequent here: only then can an old coordinator keep a follower while a majority replaces it."""
 
 
 class LinkEffect(Enum):
@@ -83,7 +89,10 @@ class Partition:
 
 
 class Trigger(Enum):
-    """The moment of a crash. Bugs hide right after a node has told others something that it may forget."""
+    """What a crash waits for after its `time`.
+
+    Many bugs need a crash right after a node has sent or reported something that it has not stored.
+    """
 
     AT_ONCE = auto()
     AFTER_SEND = auto()
@@ -101,6 +110,7 @@ class Crash:
 
     @property
     def end(self) -> float:
+        """The latest time of the restart; without a restart, the latest time of the crash."""
         waiting = 0.0 if self.trigger is Trigger.AT_ONCE else TRIGGER_SECONDS
         return self.time + waiting + (self.downtime if math.isfinite(self.downtime) else 0.0)
 
@@ -125,12 +135,15 @@ class Schedule:
     faults: tuple[Fault, ...] = ()
     requests: tuple[Request, ...] = ()
     strikes: tuple[Strike, ...] = ()
+    """Empty in a blind schedule."""
     is_brief: bool = False
-    """Whether the run ends as soon as the goal is met. The other runs of its seed test whether the goal holds."""
+    """Whether the run ends as soon as the judge's goal is met. Other runs go on, to see that the goal stays met."""
     is_long: bool = False
-    """Whether the run has dozens of texts. It then allows more time, larger values and a longer outage."""
+    """Whether clients post dozens of chat messages. The run then allows more time, larger values and a longer
+    downtime."""
     expects_flood: bool = False
-    """Whether growth counts as a flood before the traffic is heavy. Only a program that has flooded gets such a run."""
+    """Whether growing traffic fails the run even while it is still light (see `flood`). `shrinking` sets this for a
+    program that has already flooded, so that its runs end sooner."""
 
     @cached_property
     def nodes(self) -> range:
@@ -147,7 +160,7 @@ class Schedule:
 
     @cached_property
     def end(self) -> float:
-        """The time from which the nodes are left in peace, unless there are strikes."""
+        """The time at which all `faults` are over and all `requests` are made. Strikes can come later."""
         return max([self.faults_end, *(request.time for request in self.requests)])
 
     def latency(self, sender: int, receiver: int) -> float:
@@ -205,7 +218,10 @@ def power_cuts(random: Random, nodes: range, time: float) -> list[Fault]:
 
 
 def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
-    """Leave one node as the only link between two groups, and restart it right after it has answered one of them."""
+    """Leave one node as the only link between two groups, and restart it right after it has sent something.
+
+    If it forgets what it has promised to one group, it can give the other group a majority too.
+    """
     bridge, *others = random.sample(nodes, len(nodes))
     middle = len(others) // 2
     duration = _draw_duration(random)

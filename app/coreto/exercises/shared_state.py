@@ -1,7 +1,9 @@
-"""Finds memory that the nodes share, by its effect: something outside the nodes has changed during a run.
+"""Detects that a learner's nodes share memory, for example through a global list or a class attribute.
 
-After her file has loaded, a snapshot notes the contents of every object that her module can reach: through globals,
-classes, default arguments, closures, slots and containers.
+All nodes run in one process, so they could agree through such a variable, which real nodes cannot. After her file has
+loaded, a `Snapshot` notes the contents of every object that her module can reach: through globals, classes, default
+arguments, closures, slots and containers. The nodes themselves are created later, so they are not in it. If anything in
+the snapshot differs after a run, a node has changed shared memory.
 """
 
 from __future__ import annotations
@@ -20,8 +22,10 @@ from typing import Any
 from coreto.exercises.node import Node
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
+"""Immutable types that contain no other objects."""
 _TRANSPARENT_MODULES = ("builtins", "collections", "itertools", "types", "_collections")
-"""Objects of other foreign classes, such as a logger, keep caches that say nothing about her code."""
+"""The snapshot looks inside objects of her own classes, and of classes from these modules. Other objects, such as a
+logger, change their internal caches although her code shares nothing."""
 _UNSET = object()
 
 Part = tuple[str | None, object]
@@ -34,8 +38,10 @@ class Snapshot:
     def __init__(self, module: ModuleType) -> None:
         self._module = module
         self._records: list[tuple[str, Callable[[], list[object]], list[object]]] = []
-        """For each object: the nearest name, a function that reads its contents, and its contents at the start."""
+        """For each object: the name of the variable through which it was reached, a function that reads its contents,
+        and its contents at the start."""
         self._namespaces: list[tuple[Mapping[str, object], dict[str, object]]] = []
+        """For her module, her classes and `Node`: the live attributes, and a copy of them from the start."""
         waiting: deque[tuple[str, object]] = deque([("", module), ("", Node)])
         seen: dict[int, object] = {}
         while waiting:
@@ -59,6 +65,7 @@ class Snapshot:
         if value is self._module or value is Node or (isinstance(value, type) and self._is_hers(value)):
             self._namespaces.append((vars(value), dict(vars(value))))
             if value is not Node:
+                # Skip entries such as `__builtins__`, but follow methods such as `__init__`.
                 yield from (item for item in vars(value).items() if not _is_internal(item[0]) or callable(item[1]))
         elif isinstance(value, FunctionType):
             yield from self._parts_of_function(value)
@@ -75,7 +82,10 @@ class Snapshot:
         code = function.__code__
         yield None, vars(function)
         yield from zip(
-            reversed(code.co_varnames[: code.co_argcount]), reversed(function.__defaults__ or ()), strict=False
+            # Default values belong to the last parameters, so both are paired from the end.
+            reversed(code.co_varnames[: code.co_argcount]),
+            reversed(function.__defaults__ or ()),
+            strict=False,
         )
         yield from (function.__kwdefaults__ or {}).items()
         yield from zip(code.co_freevars, function.__closure__ or (), strict=True)
@@ -123,7 +133,7 @@ def _attributes_of(value: object) -> Iterator[object]:
 
 
 def _is_internal(name: str) -> bool:
-    """Python and `enum` keep their own caches under such names."""
+    """Whether a name is like `__this__` or `_this_`. Python and `enum` keep their own caches under such names."""
     return len(name) > 2 and name.startswith("_") and name.endswith("_")
 
 

@@ -1,4 +1,8 @@
-"""Makes a failed run as short as it can, and decides when a failure is short enough to show."""
+"""Simplifies a failed run, so that the learner sees only what her bug needs.
+
+`shrink` removes nodes, faults and requests from a schedule, as long as the run still fails in the same way.
+`has_searched_enough` decides whether further seeds are worth trying for a shorter failure.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +16,17 @@ from coreto.exercises.strikes import Strike, Victims
 from coreto.exercises.trace import FLOOD, Failure, Run
 
 EXTRA_SEEDS, FAILURES_MAX = 30, 6
-"""After a failure, further seeds are tried, because another failure may be shorter."""
+"""After the first failure, the search tries at most this many further seeds, and collects at most this many
+failures."""
 SHRINK_STEPS_MIN, SHRINK_STEPS_MAX = 30_000, 100_000
 SHRINK_RUNS = 60
-"""Shrinking stops after it has simulated so many times the steps of the failed run, within those limits."""
+"""Shrinking may simulate this many times the steps of the failed run, but between `SHRINK_STEPS_MIN` and `…_MAX`."""
 COSTLY_RULES = ("endless-loop", FLOOD)
-"""A run that breaks one of these is slow, so the search looks for no shorter failure in other seeds."""
+"""Kinds of failure (`Failure.rule`) whose runs are slow. After one, the search tries no further seeds."""
 
 
 class FailedRun(NamedTuple):
-    """A shrunk schedule, and its inspected run."""
+    """A shrunk schedule, and its run, in which each step has recorded the state of its node."""
 
     schedule: Schedule
     run: Run
@@ -29,9 +34,12 @@ class FailedRun(NamedTuple):
 
 
 def shrink(schedule: Schedule, failure: Failure, simulate: Callable[[Schedule], Run], step_count: int = 0) -> Schedule:
-    """Take any simpler schedule that breaks the same rule, until there is none. The failed run had `step_count`."""
+    """Return the simplest schedule that was found to fail with the same `Failure.rule`.
+
+    Each simpler schedule that fails becomes the new starting point. `step_count` is the length of the failed run.
+    """
     steps_left = min(max(SHRINK_RUNS * step_count, SHRINK_STEPS_MIN), SHRINK_STEPS_MAX)
-    if failure.rule == FLOOD:  # its runs then end much sooner
+    if failure.rule == FLOOD:  # detect the growing traffic early, so that each attempt is short
         schedule = replace(schedule, expects_flood=True)
     candidates = _simpler_schedules(schedule)
     while steps_left > 0 and (candidate := next(candidates, None)):
@@ -44,6 +52,7 @@ def shrink(schedule: Schedule, failure: Failure, simulate: Callable[[Schedule], 
 
 
 def length_of(failed_run: FailedRun) -> int:
+    """Return how many steps the diagram of this failure needs."""
     return len(relevant_steps(failed_run.run, is_abridged=False))
 
 
@@ -57,7 +66,7 @@ def has_searched_enough(failed_runs: list[FailedRun], seed: int) -> bool:
 
 
 def _simpler_schedules(schedule: Schedule) -> Iterator[Schedule]:
-    """Yield schedules with less in them, the boldest cuts first."""
+    """Yield schedules with less in them. Within each kind, those that remove the most come first."""
     if schedule.node_count > min(NODE_COUNTS):
         yield _without_highest_node(schedule)
     for start, stop in _slices(len(schedule.faults)):
@@ -72,6 +81,7 @@ def _simpler_schedules(schedule: Schedule) -> Iterator[Schedule]:
 
 
 def _simpler_strikes(strike: Strike) -> Iterator[Strike]:
+    """Yield the strike without one of its moves, or with a move that hits only the node that gave the cue."""
     for index, move in enumerate(strike.moves):
         before, after = strike.moves[:index], strike.moves[index + 1 :]
         yield strike._replace(moves=before + after)
@@ -93,7 +103,8 @@ def _without_highest_node(schedule: Schedule) -> Schedule:
     faults = tuple(fault for fault in schedule.faults if not _involves(fault, node))
     requests = tuple(request for request in schedule.requests if node not in (request.node, request.content.get("to")))
     smaller = replace(schedule, node_count=node - 1, requests=requests)
-    # A cluster of fewer nodes tolerates fewer permanent crashes, and Berkeley's coordinator would be another node.
+    # Drop the permanent crashes, which could make the goal impossible: fewer nodes tolerate fewer of them, and in the
+    # Berkeley exercise a victim could now be the highest node, which must stay up to coordinate.
     return replace(smaller, faults=tuple(fault for fault in faults if not _is_permanent(fault)))
 
 

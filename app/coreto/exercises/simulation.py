@@ -2,6 +2,9 @@
 
 A run checks two kinds of properties. *Safety*: the judge sees each report, and ends the run if one is wrong.
 *Liveness*: `goal` ends the run once the faults are over, and the nodes have reached the goal and kept it.
+
+Virtual time advances in *ticks* of a quarter of a second; after each, the goal and the amount of traffic are checked.
+If the schedule has `strikes`, an `Adversary` injects faults in reaction to what the nodes do.
 """
 
 from __future__ import annotations
@@ -41,7 +44,10 @@ _MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's
 
 
 def collect_garbage_less_often() -> None:
-    """Save a tenth of the time of a process that only simulates. All steps of a run live until it ends."""
+    """Save a tenth of the time of a process that only simulates.
+
+    A run keeps all its steps until it ends, so frequent collections would find little to free.
+    """
     gc.freeze()
     gc.set_threshold(20_000)
 
@@ -85,6 +91,7 @@ class _Simulation:
             self._tick()
             self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= self.judge.faults_end)
             is_growing = self.flood_guard.is_growing()
+            # While the traffic grows, go on even if the goal holds: it may turn out to be a flood.
             if goal_watch.has_held(self.scheduler.now, self.longest_timer) and not is_growing:
                 return
 
@@ -113,6 +120,7 @@ class _Simulation:
         self._hosts[request.node].receive_request(request.content)
 
     def _plan(self) -> None:
+        """Schedule everything that has a fixed time. At equal times, what is added first happens first."""
         for fault in self.schedule.faults:
             if not isinstance(fault, Crash):
                 self.scheduler.at(fault.time, partial(self._begin, Step(fault.time, StepKind.NETWORK, 0, fault)))
@@ -153,6 +161,10 @@ class _Host:
     """The computer of one node: its disk, its timers and its crashes. `NodeDriver` calls her code.
 
     Messages leave, and timers start, when the handler has returned. So a fault can depend on what the handler did.
+
+    A crash inside a handler is simulated afterwards. The handler runs to its end, and `store` notes a `_CrashPoint`
+    wherever a crash would be dangerous. `_go_back_to` then restores the disk and the timers of such a point, and drops
+    the later actions. Her variables need no undoing, because the crash erases them.
     """
 
     def __init__(self, simulation: _Simulation, node_id: int) -> None:
@@ -170,12 +182,14 @@ class _Host:
         """Whether that step has sent or reported something."""
         self._has_stored = False
         self._late_store: _CrashPoint | None = None
-        """Its first store after a send or a report. There, others know something that the disk does not."""
+        """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
         self._further_stores: list[_CrashPoint] = []
-        """Its stores but the first. There, the disk has only a part of what the handler meant to write."""
+        """The step's stores except the first. After a crash there, the disk has only a part of the handler's writes."""
         self._prevented_store: Store | None = None
+        """The store before which the step was cut off. The crash that follows names it."""
         self._last_result: dict[str, Any] | None = None
         self._planned_crash: Crash | None = None
+        """A crash whose time has come, but which still waits for its `Trigger`."""
 
     # What happens to the node
 
@@ -269,7 +283,7 @@ class _Host:
     # Steps
 
     def _fire(self, cause: Step, timer: SetTimer) -> None:
-        if self._timers.get(timer.name) is timer:
+        if self._timers.get(timer.name) is timer:  # else it was cancelled, replaced, or lost in a crash
             del self._timers[timer.name]
             self._handle(Step(self._scheduler.now, _TIMER, self._id, timer.name, cause))
 
@@ -286,6 +300,7 @@ class _Host:
         if crash is not None and step.time > crash.time + TRIGGER_SECONDS:
             crash = self._planned_crash = None
         if crash is not None and failure is None:
+            # A waiting crash takes this chance, whatever its trigger: it comes before a late store, if there is one.
             self.undo_late_store()
         has_new_report = self._perform_actions(step)
         simulation.record(step)

@@ -42,6 +42,7 @@ ACTION_FORMS = {
     "now": "self.now()",
     "report": "self.report(name=value)",
 }
+"""The right way to call each method of `Node`, for the message after a call with wrong arguments."""
 MODULE_NAME = "__solution__"
 ERROR_CHARACTERS_MAX = 300
 
@@ -58,14 +59,17 @@ class Solution:
         self._tree = self._parse(source)
         self.generator = LazyRandom(0)
         self.uses_statistics = imports_module(self._tree, "statistics")
-        """That module draws from Python's own generator."""
+        """That module draws from the real `random`, not from `generator`, so `NodeDriver` must seed both."""
         self._module = self._execute()
         self.node_class = self._find_node_class()
         self._check_handlers()
         self.shared_state = Snapshot(self._module)
 
     def failure_of(self, error: BaseException) -> Failure:
-        """Explain an exception that came out of her code. An earlier refusal counts instead, even if she caught it."""
+        """Explain an exception that came out of her code.
+
+        If she did something forbidden earlier (`Monitor.refusal`), that is reported instead, even if she caught it.
+        """
         self.monitor.note_error(error)
         if refusal := self.monitor.take_refusal():
             return refusal
@@ -158,6 +162,7 @@ class Solution:
         return leaves[0]
 
     def _check_handlers(self) -> None:
+        """Fail for a misspelt handler, wrong parameters, or a method `on_…` that nothing calls."""
         own_names = [name for name in dir(self.node_class) if not hasattr(Node, name)]
         for name in HANDLERS:
             handler, model = getattr(self.node_class, name), getattr(Node, name)

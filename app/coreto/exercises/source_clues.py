@@ -1,4 +1,8 @@
-"""Finds causes in the learner's source text that a run does not show."""
+"""Answers questions about a learner's file by reading its source, without running it.
+
+Most answers give an error message its line: the loop that never ends, or the call that makes a run unrepeatable. The
+last two functions help to sort the files that a class has handed in.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ def is_never_called(tree: ast.Module, method_name: str) -> bool:
 
 
 def line_of_unseeded_chance(tree: ast.Module) -> int | None:
-    """Return the first line that takes chance from elsewhere than the seed of the run."""
+    """Return the first line that gets random numbers which the run's seed does not decide, as from `random.Random()`.
+
+    Without such a line, return the first call of `id` or `hash`, whose results can differ between runs too.
+    """
     calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
     lines = list(_unseeded_generator_lines(calls))
     if not lines:
@@ -48,9 +55,10 @@ def _name_of(node: ast.AST) -> str | None:
 
 
 def line_of_loop(source: str, lines: set[int]) -> int:
-    """Return the line of the loop that keeps a function at these lines, or the first of them if no loop does.
+    """Return the first line of the innermost loop around all `lines`, at which a handler was seen while it hung.
 
-    An endless `while` spends most of its time in the `for` loops inside it, so it is preferred to them.
+    An endless `while` spends most of its time in the `for` loops inside it, so a `while` is preferred to them. If no
+    loop of the function contains all the lines, return the first of the lines.
     """
     first, last = min(lines), max(lines)
     with warnings.catch_warnings(action="ignore"):
@@ -72,7 +80,7 @@ def imports_module(tree: ast.Module, module: str) -> bool:
 
 
 def imported_names(source: str) -> set[str]:
-    """Return the first module of each import, also in a file with a syntax error."""
+    """Return the top-level module of each import: `a` for `from a.b import c`. This works despite syntax errors."""
     return set(re.findall(r"^[ \t]*(?:from|import)[ \t]+\.?(\w+)", source, re.MULTILINE))
 
 

@@ -14,6 +14,7 @@ NOTEBOOK_BYTES_MAX = 20_000_000
 """A notebook also holds its output, with pictures."""
 NOTEBOOK_ENDING = ".ipynb"
 _PYTHON_CELL_MAGICS = ("%%writefile", "%%file", "%%time", "%%capture")
+"""A cell that begins with one of these still contains Python. Other `%%` cells, such as `%%bash`, are skipped."""
 _NOTEBOOK_COMMAND = re.compile(r"^(?=!|%%?[a-z])", re.MULTILINE)
 """The start of a line such as `!coreto simulate` or `%pip install`, which is no Python."""
 

@@ -1,10 +1,14 @@
-"""The plan of an aimed run: a list of strikes. `adversary` carries it out.
+"""The plan of an aimed run, whose faults wait for the nodes to do something. `adversary` carries the plan out.
 
 Faults at random times rarely hit the few milliseconds in which an algorithm is fragile, and almost never do so three
-times in a row. So a strike waits for a cue, such as "a node has reported something new", and then makes its moves
-against that node. Neither cues nor moves depend on what a message means.
+times in a row. So the plan is a list of *strikes*. A strike waits for a *cue*, such as "a node has reported something
+new". The node that gave the cue is the *actor*. The strike then makes its *moves*: each is one fault or request, for
+the actor or for other nodes. Neither cues nor moves depend on what a message means, so they work with any algorithm.
 
-This plan breaks a Raft that compares logs by their length alone:
+Strikes happen in the order of the list. A *reflex* is a strike outside that order: it comes at the n-th cue of its
+kind, for example at the third answer of the run. A *round* is one attempt of the nodes' algorithm, such as an election.
+
+This plan breaks a Raft that compares logs by their length alone (a *text* is a client's chat message):
 
     Strike(Cue.NEWS, (Move(Harm.PARTITION), Move(Harm.REQUEST)))      # the coordinator gets a text, and is cut off
     Strike(Cue.REACTION, (Move(Harm.PARTITION), Move(Harm.REQUEST)))  # so does its successor, and the first returns
@@ -20,70 +24,81 @@ from typing import NamedTuple, TypeVar
 
 
 class Cue(Enum):
-    """A step that is worth a strike. A message is *fresh* if its node has not sent the same bytes since its start."""
+    """What a handler does that a strike can wait for. A *report* is a call of `Node.report`.
+
+    A message is *fresh* if its node has not sent the same bytes since its last start. So repeated heartbeats are no
+    cue.
+    """
 
     NEWS = auto()
-    """A report that no node has made before: somebody has won, or confirmed."""
+    """A report that no node has made before. Usually a node has just won an election, or confirmed a text."""
     REPORT = auto()
     """A report that this node has not made since its start."""
     LEARNING = auto()
     """A report that another node has made before, and this one never."""
     STORE = auto()
+    """A call of `Node.store`."""
     STORES = auto()
     """Several stores in one handler."""
     PROMPTED_STORES = auto()
-    """Several stores that a message has caused. Mostly that message is of a newer round."""
+    """Several stores in a handler that another node's message has caused. Usually that message begins a newer round."""
     GOAL = auto()
-    """No step, but a tick at which the judge's goal is met."""
+    """The nodes meet the judge's goal, at one of the simulation's periodic checks. No handler gives this cue."""
     ANSWER = auto()
-    """A message makes its receiver send one back that it has never sent, not even before a crash."""
+    """A node replies to the sender of a message, with bytes that it has never sent, not even before a crash."""
     BURST = auto()
     """Fresh messages to several nodes."""
     REACTION = auto()
-    """A burst that a message has caused. Mostly that message has completed a majority."""
+    """A burst that another node's message has caused. Usually that message has completed a majority."""
     INITIATIVE = auto()
-    """Any other burst. Mostly it begins a round."""
+    """Any other burst, for example after a timeout. Usually it begins a round."""
 
 
 class Harm(Enum):
     """What a move does to its victims."""
 
     PARTITION = auto()
+    """Separate the victims from the other nodes. The victims still reach each other."""
     ISOLATE = auto()
-    """Lose the messages from them and to them."""
+    """Lose the messages from the victims and to them."""
     MUTE = auto()
+    """Lose the messages from the victims."""
     DEAFEN = auto()
+    """Lose the messages to the victims."""
     OMIT = auto()
-    """Lose the messages that the actor sends them now."""
+    """Lose the messages that the actor sends to the victims in this handler."""
     HOLD_SENT = auto()
-    """Hold back the messages that they send now, until the move ends."""
+    """Hold back the messages that the actor sends now, until the move ends."""
     HOLD_ANSWERS = auto()
+    """Let those messages arrive, but hold back the answers to them."""
     COPY_ANSWERS = auto()
-    """Deliver the answers to those messages twice, at once."""
+    """Deliver the answers to those messages twice, one copy right after the other."""
     SCATTER = auto()
-    """Lose, delay or deliver the messages that they send now, with another choice for each receiver."""
+    """Lose, delay or deliver the messages that the actor sends now, with another choice for each receiver."""
     REPLAY = auto()
-    """Deliver an old message to them once more. If the strike crashes them, it arrives just after the restart."""
+    """Deliver an old message to a victim once more. If the strike crashes it briefly, the copy follows the restart."""
     CRASH = auto()
+    """Crash the victims after the handler, and restart them when the move ends."""
     INTERRUPT = auto()
-    """Crash inside the handler, if it stores something after it has sent or reported."""
+    """Like `CRASH`, but if the actor stores something after it has sent or reported, it crashes before that store."""
     TEAR = auto()
-    """Crash inside the handler, between two of its stores."""
+    """Like `CRASH`, but if the actor's handler has several stores, it crashes between two of them."""
     ABANDON = auto()
-    """Crash, and stay down until the messages that they have sent to themselves are lost."""
+    """Like `CRASH`, but the victims stay down until the messages that they have sent to themselves are lost."""
     KILL = auto()
-    """Crash for good."""
+    """Crash the victims for good, unless the goal could then no longer be reached."""
     REQUEST = auto()
+    """A client gives each victim a new text."""
 
 
 class Victims(Enum):
-    """Whom a move hits. The *actor* is the node that gave the cue."""
+    """The nodes that a move affects."""
 
     ACTOR = auto()
     PARTNER = auto()
     """The node whose message the actor has just received, or else any other."""
     MINORITY = auto()
-    """The actor, and as many others as can be with it in a minority."""
+    """The actor and some others: the largest group that is not a majority."""
     BYSTANDERS = auto()
     """A largest minority without the actor and its partner."""
     OTHERS = auto()
@@ -96,7 +111,8 @@ class Move(NamedTuple):
     harm: Harm
     victims: Victims = Victims.ACTOR
     strike_count: int = 1
-    """The fault ends with the n-th strike from now, or at its time limit. With 0 it is as short as it can be."""
+    """The fault ends with the n-th strike from now, or at its time limit. Reflexes are not counted. With 0, the fault
+    is as short as it can be."""
 
 
 class Strike(NamedTuple):
@@ -107,9 +123,10 @@ class Strike(NamedTuple):
     pause: float = 0.0
     """Seconds after the previous strike in which cues are ignored."""
     rotation: int = 0
-    """Decides between nodes, old messages, stores or delays that are equally good."""
+    """A random number that chooses among equally good nodes, old messages or stores: the choice is `candidates[rotation
+    % len(candidates)]`. For `SCATTER`, it is the seed."""
     occurrence: int = 0
-    """A *reflex* has a number here. It stands outside the order of strikes, and comes at the n-th cue of its kind."""
+    """0 for a strike that waits for its turn. With n > 0 it is a reflex, and comes at the n-th cue of its kind."""
 
 
 LINK_HARMS = (
@@ -118,11 +135,13 @@ LINK_HARMS = (
 )
 RESTART_HARMS = (Harm.CRASH, Harm.INTERRUPT, Harm.TEAR, Harm.ABANDON)
 STRIKES_MIN, STRIKES_MAX = 4, 9
+"""The range of the number of strikes that `draw_strikes` draws."""
 REFLEX_COUNT = 24
+"""A run has reflexes for this many occurrences of a cue."""
 
 
 class _Chances(NamedTuple):
-    """How likely a tactic is to have each kind of move."""
+    """The probability that a *tactic*, the moves of one strike, has a move from `_CUTS`, `_HOLDS` or `_CRASHES`."""
 
     cut: float
     hold: float
@@ -133,6 +152,7 @@ _CUTTING = _Chances(cut=0.9, hold=0.15, crash=0.3)
 """Replaces coordinators, and leaves their logs different."""
 _DELAYING = _Chances(cut=0.35, hold=0.8, crash=0.15)
 """Lets one node's round overtake another's."""
+# In these tables, each number is the weight with which its key is drawn.
 _CUES = {Cue.NEWS: 4, Cue.REACTION: 4, Cue.BURST: 2, Cue.REPORT: 1, Cue.STORE: 1, Cue.ANSWER: 1}
 _CUTS = {Harm.PARTITION: 12, Harm.ISOLATE: 6, Harm.MUTE: 1, Harm.DEAFEN: 2}
 _CUT_VICTIMS = {Victims.ACTOR: 3, Victims.MINORITY: 5, Victims.BYSTANDERS: 2}
@@ -141,6 +161,7 @@ _CRASHES = {Harm.CRASH: 6, Harm.INTERRUPT: 2, Harm.KILL: 1}
 _CRASH_VICTIMS = {Victims.ACTOR: 5, Victims.PARTNER: 2, Victims.OTHERS: 2, Victims.ALL: 1}
 
 ROTATIONS = 60
+"""A rotation is drawn below this. 60 is divisible by 1 to 6, so each of up to six candidates is equally likely."""
 
 _Choice = TypeVar("_Choice")
 
@@ -150,7 +171,10 @@ StrikeSource = Callable[[Random, Collection[Harm]], tuple[Strike, ...]]
 
 
 def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
-    """Draw a few cues and tactics, and repeat only those: a mix of everything seldom does one thing thrice."""
+    """Draw a few cues and tactics, and build all strikes from those.
+
+    Many bugs need the same fault three times in a row, which independent draws would seldom give.
+    """
     cues = [draw_weighted(random, _CUES) for _cue in range(3)]
     chances = random.choice((_CUTTING, _CUTTING, _DELAYING))
     tactics = [_draw_tactic(random, harms, chances) for _tactic in range(random.randint(1, 3))]
@@ -159,6 +183,7 @@ def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
         pause = random.choice((0.0, 0.0, 0.0, 0.3))
         moves = random.choice(tactics) if random.random() < 0.85 else ()  # some strikes only end faults
         strikes.append(Strike(random.choice(cues), moves, pause, random.randrange(ROTATIONS)))
+    # A last strike without moves, so that the faults before it last until the next news.
     strikes.append(Strike(Cue.NEWS))
     if Harm.CRASH in harms and random.random() < 0.5:
         reflex_cues = random.choice(([Cue.ANSWER], [Cue.LEARNING], [Cue.LEARNING], [Cue.ANSWER, Cue.LEARNING]))

@@ -1,4 +1,4 @@
-"""Reads the learner's variables, and writes them as text."""
+"""Writes the variables of a learner's node as text, for the diagram of a failed run."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def describe(value: object, depth: int = 0) -> str:
         return json.dumps(value, ensure_ascii=False)
     if isinstance(value, dict | list | tuple | deque | set | frozenset):
         return _describe_collection(value, depth) if depth < DEPTH_MAX else "…"
-    if isinstance(value, int) and value.bit_length() > 1000:  # Python refuses to write a very long number
+    if isinstance(value, int) and value.bit_length() > 1000:  # `repr` raises ValueError for a very long number
         return "…"
     if type(value).__module__ in ("builtins", "itertools") and not callable(value):
         return repr(value).partition(" at 0x")[0]

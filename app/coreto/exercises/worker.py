@@ -1,7 +1,10 @@
-"""A child process that runs the learner's code. `worker_pool` starts it, and sends it one task at a time.
+"""A child process that runs the learner's code, so that her endless loop or crash cannot take Coreto down.
 
-Tasks arrive on a pipe of their own, and replies leave as lines of standard error. So standard input and output are
-free for the debugger, and the stack that Python prints at a crash reaches the parent too.
+The parent (`worker_process`) sends one pickled *task* at a time: a method of `Search`, and its arguments. The reply is
+that method's result, or else `Refused`, `Stopped` or `Crashed`.
+
+Tasks arrive on a pipe of their own, and replies leave as lines of standard error that begin with `REPLY_MARK`. So
+standard input and output are free for the debugger, and the stack that Python prints at a crash reaches the parent too.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ class Setup(NamedTuple):
     limits: Limits
     language: str
     terminal_encoding: str | None = None
-    """Only the worker that she debugs in has a terminal."""
+    """Set only for the worker in which her `print` and `breakpoint` work. The others have no terminal."""
 
 
 class Refused(NamedTuple):
@@ -45,7 +48,10 @@ class Refused(NamedTuple):
 
 
 class Stopped(NamedTuple):
-    """The last reply of a worker that has met a limit."""
+    """The last reply of a worker whose limit on time or memory was exceeded.
+
+    With the schedule and the number of the handler's call, another worker can replay the run up to that call.
+    """
 
     failure: Failure
     schedule: Schedule | None = None
@@ -61,15 +67,16 @@ class Crashed(NamedTuple):
 def main() -> None:
     """Serve the tasks on the pipe whose number is the program's argument."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the terminal sends Ctrl-C to the parent too, which ends us
+    # Keep the real standard error for the replies, so that nothing else that is written to descriptor 2 mixes in.
     replies = os.fdopen(os.dup(2), "wb")
     os.dup2(os.open(os.devnull, os.O_WRONLY), 2)
     try:
         _serve(_open_tasks(int(sys.argv[1])), replies)
-    except EOFError:
+    except EOFError:  # the parent has closed the pipe
         pass
     except Exception:
         _reply(replies, Crashed(traceback.format_exc()))
-    os._exit(0)  # runs no `__del__` of hers
+    os._exit(0)  # a normal exit would run her `__del__` methods, which might hang
 
 
 def read_reply(line: bytes) -> Any:  # noqa: ANN401 -- whatever the task returns
@@ -94,7 +101,7 @@ def _serve(tasks: IO[bytes], replies: IO[bytes]) -> None:
             _reply(replies, method(search, *arguments))
         except FailureError as error:
             _reply(replies, Refused(error.failure))
-        except MemoryError as error:  # her code has left too little for ours
+        except MemoryError as error:  # her objects fill the memory, although the error came in Coreto's code
             watchdog.note_error(error)
 
 

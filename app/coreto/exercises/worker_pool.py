@@ -1,7 +1,7 @@
-"""Tests the learner's file in child processes, which share the seeds.
+"""Tests the learner's file in child processes (*workers*), each of which takes the next seed that is waiting.
 
-The result of a seed depends on no other seed, and results are read in the order of the seeds. So the verdict is the
-same with any number of workers.
+A *task* is one call of a method of `Search` in a worker. The result of a seed depends on no other seed, and results are
+read in the order of the seeds. So the verdict is the same with any number of workers.
 
     with WorkerPool(path, source, jobs=2) as pool:
         failed_run = pool.test_level(1, range(200))
@@ -32,9 +32,9 @@ from coreto.exercises.worker_process import LimitError, WorkerProcess
 from coreto.texts import language
 
 SEEDS_AHEAD = 4
-"""Seeds that wait for each worker, so that one slow seed leaves no core idle."""
+"""This many seeds for each worker are submitted in advance, so that one slow seed leaves no core idle."""
 WAKE_SECONDS = 0.2
-"""On Windows, Ctrl-C does not end a wait."""
+"""A long wait is split into waits of this length, because on Windows Ctrl-C does not interrupt one."""
 DEFAULT_LIMITS = Limits()
 
 Result = TypeVar("Result")
@@ -66,7 +66,8 @@ class WorkerPool:
         self._busy_workers: set[WorkerProcess] = set()
         self._debugged_worker: WorkerProcess | None = None
         self._round = 0
-        """Counts the times at which all tasks were given up."""
+        """Each task carries the value that this had when it was submitted. `_give_up_tasks` increments it, so older
+        tasks that are still queued cancel themselves, and the killed workers of running ones are not reused."""
         self._is_cancelled = False
 
     def __enter__(self) -> Self:
@@ -101,7 +102,9 @@ class WorkerPool:
     def debug(self, schedule: Schedule, terminal: TextIO) -> FailedRun | None:
         """Run a schedule with her `print` and `breakpoint` working. Raise `KeyboardInterrupt` if she quits."""
         terminal.flush()
-        if self._debugged_worker is None:  # one serves all levels, because it may have read ahead in her commands
+        # Keep one worker for all levels. If her debugger commands come from a pipe, this worker may have buffered later
+        # ones already, and a new worker would never see them.
+        if self._debugged_worker is None:
             setup = self._setup._replace(terminal_encoding=terminal.encoding or "utf-8")
             self._debugged_worker = WorkerProcess(setup, _descriptor_of(terminal))
         try:
@@ -120,9 +123,11 @@ class WorkerPool:
             for seed in seeds:
                 if on_seed is not None:
                     on_seed(seed)
-                # Most faults show in the first seed, and then one process is enough.
+                # Most wrong solutions fail with the first seed. Test that one alone, so that only one process must
+                # start.
                 window = 1 if seed == seeds.start else self._jobs * SEEDS_AHEAD
                 while len(futures) < window and next_seed < seeds.stop:
+                    # The first seeds run twice, to check that her code behaves the same each time.
                     is_repeated = next_seed < seeds.start + REPEATED_SEEDS
                     futures.append(self._submit(Search.test_seed, level, next_seed, is_repeated))
                     next_seed += 1
@@ -134,11 +139,15 @@ class WorkerPool:
                     return
                 yield seed, failed_run
         finally:
-            if futures:
+            if futures:  # the caller has stopped reading, so the seeds submitted in advance are not needed
                 self._give_up_tasks()
 
     def _replay(self, stopped: Stopped, seed_schedule: Schedule) -> FailedRun:
-        """Return the run up to the handler that met a limit. After a crash, only its seed is known."""
+        """Return the run up to the handler that exceeded a limit, by repeating it in another worker.
+
+        A worker that died without a reply has not said which schedule it ran. The result then has no steps, and
+        `seed_schedule` only serves to name the seed.
+        """
         if stopped.failure.rule == TOO_SLOW:
             raise FailureError(stopped.failure)
         if stopped.schedule is not None:
@@ -171,6 +180,7 @@ class WorkerPool:
                     worker.close()
 
     def _give_up_tasks(self) -> None:
+        """Cancel all tasks that were submitted so far. Later ones run normally."""
         with self._lock:
             self._round += 1
             for worker in self._busy_workers:
@@ -186,7 +196,7 @@ def _descriptor_of(stream: TextIO) -> int:
 
 @contextmanager
 def _terminal_restored() -> Iterator[None]:
-    """A debugger that is killed while it edits a line leaves the terminal without echo."""
+    """Restore the terminal's settings afterwards. A debugger that is killed while it edits a line leaves echo off."""
     if sys.platform == "win32" or not os.isatty(0):
         yield
         return
@@ -197,5 +207,5 @@ def _terminal_restored() -> Iterator[None]:
         yield
     finally:
         with suppress(termios.error):
-            if termios.tcgetattr(0) != attributes:  # a job in the background would be stopped for setting them
+            if termios.tcgetattr(0) != attributes:  # only if needed: setting them stops a background job
                 termios.tcsetattr(0, termios.TCSANOW, attributes)

@@ -1,8 +1,11 @@
-"""Starts one `worker`, gives it tasks, and explains its end.
+"""The parent's side of one child process that runs the learner's code (`worker`).
 
-The worker has a fixed hash seed, so that Python orders a set of strings in the same way in every run. The packaged
-program ignores PYTHONHASHSEED, and its servers need a secret seed against crafted keys. So it contains a second
-executable with the fixed one (build/coreto.spec).
+It starts the process, sends it tasks, and turns its unexpected end into a failure that names her line.
+
+The worker needs a fixed hash seed, so that Python orders a set of strings in the same way in every run. Normally
+PYTHONHASHSEED sets that. The packaged program ignores this variable, and cannot have a fixed seed built in: its servers
+need a secret one, or a client could send keys whose hashes collide. So it contains a second executable,
+`PACKAGED_NAME`, with a fixed seed (build/coreto.spec).
 """
 
 from __future__ import annotations
@@ -26,9 +29,9 @@ from coreto.texts import _
 
 PACKAGED_NAME = "coreto-exercise"
 PYTHON_ENDED = "python-ended"
-"""The rule of a worker that crashed or was killed. The cause may lie outside her code."""
+"""The `Failure.rule` of a worker that crashed or was killed. The cause may lie outside her code."""
 OUTPUT_LINES_MAX = 400
-"""Python prints up to 100 frames of each thread."""
+"""How many of a dying worker's last lines are kept. Its dump of the stacks has up to 100 frames for each thread."""
 
 
 class LimitError(FailureError):
@@ -54,8 +57,12 @@ class WorkerProcess:
         self._has_setup = False
 
     def call(self, method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401 -- what the method returns
-        """Call a method of `Search` there. Raise `FailureError` as it does, or `KeyboardInterrupt` if she quits."""
-        with suppress(OSError):  # its output says why it has ended
+        """Call a method of `Search` in the worker, and return its result.
+
+        Raise `FailureError` if the method does, or `KeyboardInterrupt` if she quits the debugger.
+        """
+        with suppress(OSError):
+            # If the worker has died, these writes fail, and `_receive` finds out why.
             if not self._has_setup:
                 self._has_setup = True
                 pickle.dump(self._setup, self._tasks)
@@ -90,11 +97,14 @@ class WorkerProcess:
         return self._explain_end(self._process.wait(), b"".join(output).decode("ascii", "replace"))
 
     def _explain_end(self, status: int, output: str) -> Stopped | Crashed:
+        """Explain why the worker ended without a reply, from its exit status and its standard error."""
         if status == QUIT_STATUS and self._setup.terminal_encoding is not None:
             raise KeyboardInterrupt
-        if "Traceback (most recent call last)" in output:  # it could not start
+        if "Traceback (most recent call last)" in output:  # the worker failed to start
             return Crashed(output)
         file_name = str(self._setup.path.absolute()).encode("ascii", "backslashreplace").decode()
+        # `faulthandler` has printed the stack, the innermost frame first, if Python crashed or the timer of `limits`
+        # expired.
         her_frame = re.search(rf'File "{re.escape(file_name)}", line (\d+)', output)
         line = int(her_frame[1]) if her_frame else None
         if sys.platform == "win32":
@@ -128,7 +138,7 @@ def _start(tasks: int, terminal: int | None) -> subprocess.Popen[bytes]:
 
 def _program() -> tuple[list[str], dict[str, str]]:
     """Return the command that starts a worker, and the variables that it needs."""
-    if folder := getattr(sys, "_MEIPASS", None):
+    if folder := getattr(sys, "_MEIPASS", None):  # the packaged program's folder, set by PyInstaller
         name = f"{PACKAGED_NAME}.exe" if sys.platform == "win32" else PACKAGED_NAME
         return [str(Path(folder, name))], {"PYINSTALLER_RESET_ENVIRONMENT": "1"}
     variables = {"PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""}  # her `assert` must run
@@ -136,6 +146,7 @@ def _program() -> tuple[list[str], dict[str, str]]:
     if sys.platform == "win32":  # in a virtual environment, python.exe only starts the process that we must kill
         python = getattr(sys, "_base_executable", python)
         variables["__PYVENV_LAUNCHER__"] = sys.executable
-    # Without -P, her own random.py in the current folder would be run in place of Python's.
+    # -P keeps the current folder off the import path, where her own random.py would replace Python's. It is left out
+    # only if that folder is the one from which `coreto` itself is imported.
     is_beside_source = Path("coreto").resolve() == Path(__file__).resolve().parents[1]
     return [python, *([] if is_beside_source else ["-P"]), "-m", "coreto.exercises"], variables

@@ -17,6 +17,8 @@ DIVERGENCE_SECONDS = 0.1
 
 
 class _Reading(NamedTuple):
+    """The time that a node has reported, and the step in which it did."""
+
     time: float
     step: Step
 
@@ -31,11 +33,12 @@ class BerkeleyJudge(Judge):
         self._readings: dict[int, _Reading] = {}
         """The answers to the latest round of requests."""
         self._agreed_readings: dict[int, _Reading] = {}
+        """The last round of answers in which the clocks agreed."""
         self._has_crashes = schedule.has_crashes
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """The highest node coordinates, and the algorithm does not replace it."""
+        """Return at most one node that crashes for good. Never the highest: it coordinates, and nobody replaces it."""
         return random.sample(nodes[:-1], random.randint(0, 1))
 
     def can_do_without(self, nodes: set[int]) -> bool:
@@ -51,7 +54,8 @@ class BerkeleyJudge(Judge):
             violation("no-time", sentence, step)
 
     def on_report(self, step: Step, report: Report) -> None:
-        if step.subject != {"type": "time"}:  # only the answers were given at the same instant
+        # Only answers to the judge's request are comparable, because all nodes give those at the same instant.
+        if step.subject != {"type": "time"}:
             return
         self._readings[step.node] = _Reading(report.result["time"], step)
         if self._has_crashes or len(self._readings) < self.schedule.node_count:
@@ -71,7 +75,8 @@ class BerkeleyJudge(Judge):
         if fastest.time - slowest.time > AGREEMENT_SECONDS:
             return too_late("clocks-differ", _difference(slowest, fastest), slowest.step, fastest.step)
         own_clocks = [self.schedule.clock_at_start(node) + slowest.step.time for node in self.schedule.nodes]
-        # Under faults, the nodes that can be reached may all be at one end of the range.
+        # An average lies well inside the range of the clocks; a time at its end is only a copy of one clock. Under
+        # faults, though, the coordinator may reach only nodes at one end, so the range is widened instead.
         margin = -DIVERGENCE_SECONDS if self.schedule.faults or self.schedule.strikes else DIVERGENCE_SECONDS
         if not min(own_clocks) + margin < slowest.time < max(own_clocks) - margin:
             problem = _(

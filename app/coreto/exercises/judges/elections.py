@@ -1,4 +1,9 @@
-"""Judges the two elections. In both, each node reports the coordinator whenever it learns of one."""
+"""Judges the exercises `bully-election` and `majority-election`.
+
+In both, each node calls `report(coordinator=…)` whenever it learns of a coordinator. `on_report` fails the run at once
+if a report must never happen (`violation`). `unmet_goal` says what the nodes have not yet achieved (`too_late`), which
+fails the run only if it lasts beyond the deadline.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +20,8 @@ NOTICE_SECONDS = 3.0
 
 
 class _Belief(NamedTuple):
+    """A node's report of who the coordinator is. In the bully election, the epoch is always 0."""
+
     coordinator: int
     epoch: int
     step: Step
@@ -90,7 +97,7 @@ class BullyJudge(_ElectionJudge):
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Mostly the highest nodes, one after the other. One survivor is enough."""
+        """Return the nodes that crash for good, in order: usually the highest ones. At least one node survives."""
         candidates = random.choice((nodes[::-1], nodes[::-1], random.sample(nodes, len(nodes))))
         return list(candidates[: random.randint(1, len(nodes) - 1)])
 
@@ -116,6 +123,7 @@ class BullyJudge(_ElectionJudge):
         if belief.coordinator != step.node:
             return
         for node, up_since in sorted(self.up_since.items(), reverse=True):
+            # A higher node counts if it has been up for `NOTICE_SECONDS`, or since the run began.
             if node > step.node and up_since <= max(step.time - NOTICE_SECONDS, 0.0):
                 sentence = _(
                     "Node {node} made itself the coordinator, although node {higher} was up and could have answered.",
@@ -180,6 +188,10 @@ class MajorityJudge(_ElectionJudge):
             violation("no-majority", sentence, win.step)
 
     def _could_vote(self, voter: int, win: Step) -> bool:
+        """Return False only if the voter was down, or cut off from the winner, for all of the last `NOTICE_SECONDS`.
+
+        The judge reads no messages, so it cannot count the real votes.
+        """
         since = max(win.time - NOTICE_SECONDS, 0.0)
         if voter not in self.up_since and self._crash_times.get(voter, win.time) < since:
             return False

@@ -18,6 +18,8 @@ TEXT_COUNT = 10
 
 
 class _Event(NamedTuple):
+    """A node's report that it has sent or received a text, with its clock."""
+
     step: Step
     clock: int
 
@@ -61,6 +63,7 @@ class LamportJudge(Judge):
 
     def unmet_goal(self) -> Failure | None:
         for text, request in self._requests.items():
+            # A text that was requested during the faults may be lost: the exercise asks for no retries.
             if request.time <= self.faults_end:
                 continue
             if text not in self._sends:
