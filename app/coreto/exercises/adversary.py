@@ -149,7 +149,7 @@ class Adversary:
             if self._strikes[self._strike_count].cue is Cue.GOAL:
                 self._wait_for_goal()
             elif now >= self._last_strike_time + patience:
-                self._strike_blindly()
+                self._strike_without_cue()
         elif not self._open_faults and now >= self._last_strike_time + REFLEX_SECONDS:
             judge = self._world.judge
             judge.faults_end = min(judge.faults_end, max(now, self._last_arrival))
@@ -160,11 +160,11 @@ class Adversary:
         Further requests would only pile up at nodes that are slow or stuck.
         """
         if self._world.judge.unmet_goal() is None:
-            self._strike_blindly()
+            self._strike_without_cue()
         elif self._scheduler.now >= self._last_strike_time + GOAL_SECONDS:
             del self._strikes[self._strike_count :]
 
-    def _strike_blindly(self) -> None:
+    def _strike_without_cue(self) -> None:
         strike = self._next_strike()
         self._make_moves(strike, self._nodes[strike.rotation % len(self._nodes)], None)
         self.follow_up()

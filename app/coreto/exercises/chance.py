@@ -28,22 +28,22 @@ class LazyRandom(random.Random):
         super().seed(a, version)
 
     def random(self) -> float:
-        self._catch_up()
+        self._apply_waiting_seed()
         return super().random()
 
     def getrandbits(self, count: int, /) -> int:
-        self._catch_up()
+        self._apply_waiting_seed()
         return super().getrandbits(count)
 
     def getstate(self) -> tuple[Any, ...]:
-        self._catch_up()
+        self._apply_waiting_seed()
         return super().getstate()
 
     def setstate(self, state: tuple[Any, ...]) -> None:
         self._waiting_seed = None
         super().setstate(state)
 
-    def _catch_up(self) -> None:
+    def _apply_waiting_seed(self) -> None:
         if self._waiting_seed is not None:
             self.seed(self._waiting_seed)
 

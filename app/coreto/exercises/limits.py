@@ -159,10 +159,10 @@ class Watchdog(Monitor):
             time.sleep(SAMPLE_SECONDS)
             with suppress(MemoryError):  # her code will get a MemoryError too, and `note_error` reports that
                 self._reset_backstop()
-                self._look()
+                self._sample()
         self.quit()
 
-    def _look(self) -> None:
+    def _sample(self) -> None:
         """Take one sample of the memory and of the main thread's stack, and end the process if a limit is exceeded."""
         memory, system_seconds = peak_memory(), os.times().system
         if memory > self._memory + GROWTH_MIB * MIB:

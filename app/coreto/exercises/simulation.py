@@ -178,9 +178,9 @@ class _Host:
         self._timers: dict[str, SetTimer] = {}
         self._step = Step(0.0, StepKind.START, node_id)
         """The running step, or else the last one."""
-        self._has_spoken = False
-        """Whether that step has sent or reported something."""
+        self._has_sent_or_reported = False
         self._has_stored = False
+        """These two flags are about the running step."""
         self._late_store: _CrashPoint | None = None
         """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
         self._further_stores: list[_CrashPoint] = []
@@ -245,7 +245,7 @@ class _Host:
     def send(self, send: Send) -> None:
         self._flood_guard.count(send.line, causes_step=True)
         self._step.actions.append(send)
-        self._has_spoken = True
+        self._has_sent_or_reported = True
 
     def set_timer(self, timer: SetTimer) -> None:
         self._flood_guard.count(timer.line, causes_step=timer.name not in self._timers)
@@ -258,9 +258,9 @@ class _Host:
 
     def store(self, store: Store) -> None:
         self._flood_guard.count(store.line, causes_step=False)
-        if self._has_spoken or self._has_stored:
+        if self._has_sent_or_reported or self._has_stored:
             point = _CrashPoint(store, len(self._step.actions), dict(self._disk), dict(self._timers))
-            if self._has_spoken and self._late_store is None:
+            if self._has_sent_or_reported and self._late_store is None:
                 self._late_store = point
             if self._has_stored and len(self._further_stores) < CRASH_POINTS_MAX:
                 self._further_stores.append(point)
@@ -278,7 +278,7 @@ class _Host:
         self._simulation.judge.check_form(report.result)
         self._flood_guard.count(report.line, causes_step=False)
         self._step.actions.append(report)
-        self._has_spoken = True
+        self._has_sent_or_reported = True
 
     # Steps
 
@@ -293,7 +293,7 @@ class _Host:
         if self._has_stored:
             self._late_store = None
             self._further_stores = []
-        self._has_spoken = self._has_stored = False
+        self._has_sent_or_reported = self._has_stored = False
         failure = self._driver.handle(step)
         has_struck = failure is None and adversary is not None and adversary.aim(step)
         crash = self._planned_crash

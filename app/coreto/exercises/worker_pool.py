@@ -65,7 +65,7 @@ class WorkerPool:
         self._idle_workers: list[WorkerProcess] = []
         self._busy_workers: set[WorkerProcess] = set()
         self._debugged_worker: WorkerProcess | None = None
-        self._round = 0
+        self._generation = 0
         """Each task carries the value that this had when it was submitted. `_give_up_tasks` increments it, so older
         tasks that are still queued cancel themselves, and the killed workers of running ones are not reused."""
         self._is_cancelled = False
@@ -158,11 +158,11 @@ class WorkerPool:
         return FailedRun(stopped.schedule or seed_schedule, Run([], stopped.failure), stopped.failure)
 
     def _submit(self, method: Callable[..., Any], *arguments: object) -> Future[Any]:
-        return self._threads.submit(self._call, self._round, method, *arguments)
+        return self._threads.submit(self._call, self._generation, method, *arguments)
 
-    def _call(self, task_round: int, method: Callable[..., Any], *arguments: object) -> object:
+    def _call(self, task_generation: int, method: Callable[..., Any], *arguments: object) -> object:
         with self._lock:
-            if self._is_cancelled or task_round != self._round:
+            if self._is_cancelled or task_generation != self._generation:
                 raise CancelledError
             worker = self._idle_workers.pop() if self._idle_workers else WorkerProcess(self._setup)
             self._busy_workers.add(worker)
@@ -174,7 +174,7 @@ class WorkerPool:
         finally:
             with self._lock:
                 self._busy_workers.remove(worker)
-                if is_reusable and task_round == self._round:
+                if is_reusable and task_generation == self._generation:
                     self._idle_workers.append(worker)
                 else:
                     worker.close()
@@ -182,7 +182,7 @@ class WorkerPool:
     def _give_up_tasks(self) -> None:
         """Cancel all tasks that were submitted so far. Later ones run normally."""
         with self._lock:
-            self._round += 1
+            self._generation += 1
             for worker in self._busy_workers:
                 worker.kill()
 
