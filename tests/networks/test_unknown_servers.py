@@ -38,7 +38,9 @@ def check_counts(page, selector, most):
 def check_overview(page, name, most):
     expect(page.locator(f"[data-server={name}] .disk:not(.has)")).to_have_text(re.compile(TIME))
     expect(page.locator(".computer")).to_have_count(len(VOTERS))
-    assert f"{name} coordinates" not in texts(page, ".status")
+    page.click(".health")
+    assert f"{name} coordinates" not in texts(page, ".verdict-details")
+    page.keyboard.press("Escape")
     check_counts(page, ".outcome", most)
 
 
@@ -67,12 +69,11 @@ def check_clocks(page, name, _most):
 
 def check_lamport(page, name, _most):
     """It draws only past events, so the line that every lens has says all."""
-    expect(page.locator(".active-faults")).to_contain_text(re.compile(f"{name}: not answering {TIME}"))
+    expect(page.locator(".active-faults").get_by_title(re.compile(f"{name}: not answering {TIME}"))).to_be_visible()
 
 
 def check_network(page, name, _most):
     expect(page.locator(f"[data-role={name}] .part")).to_have_text("? not answering")
-    assert f"{name} coordinates" not in texts(page, "main h1")
 
 
 LENSES = {

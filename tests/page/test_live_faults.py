@@ -1,5 +1,6 @@
 """What the lenses of a live page say about faults, beside the summary that `tests/screens` judges."""
 
+import re
 from contextlib import suppress
 
 import pytest
@@ -35,10 +36,10 @@ def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
     expect(page.locator(".exchange").first).to_have_text("s2 → s1: ✂ cut")
     cluster.run("/heal")
     cluster.run("/drop s2 s1 30%")
-    expect(page.locator(".fault")).to_contain_text(["from s1 to s2 are being lost, and vice versa"])
+    expect(page.locator(".fault")).to_have_attribute("title", re.compile("from s1 to s2 are being lost, and vice versa"))
     cluster.run("/drop s2 -> s1 50%")
     expect(page.locator(".fault")).to_have_count(2)
-    expect(page.locator(".active-faults")).not_to_contain_text("vice versa")
+    assert sorted(page.locator(".fault").all_inner_texts()) == ["losses: s1 → s2 ✕", "losses: s2 → s1 ✕"]
 
 
 def test_role_that_is_cut_off_is_not_said_to_do_its_job(page, cluster):

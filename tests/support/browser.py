@@ -7,7 +7,7 @@ from tests.support.tools import find, missing, require
 
 AXE = Path(__file__).parents[2] / "node_modules/axe-core/axe.min.js"
 CLIPPING = Path(__file__).with_name("clipping.js")
-SCROLLING = ".sheet, .why, .chapters ol, .active-faults, .paper, .floor"
+SCROLLING = ".sheet, .why, .chapters ol, .paper, .floor"
 """The boxes of the page whose contents have no limit."""
 OFFLINE = ("--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync")
 WAIT_MS = 60_000

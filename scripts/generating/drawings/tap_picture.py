@@ -32,7 +32,7 @@ def main() -> None:
         with tab(browser, address) as page:
             page.wait_for_selector(".tap-findings li")
             for lang in ("pt", "en"):
-                page.get_by_role("button", name=lang.upper(), exact=True).click()
+                page.locator(".choices button", has_text=lang.upper()).dispatch_event("click")
                 page.screenshot(path=DOCS / f"tap.{lang}.png")
 
 

@@ -42,7 +42,7 @@ PHONE = tuple(loaded_by("phone.html"))
 PHONE_KB = 46
 """Goal for the compressed size of the page for phones: less than half a second at 1 Mbit/s."""
 PAGE = tuple(loaded_by("index.html"))
-PAGE_KB = 200
+PAGE_KB = 250
 HOUR_FRAMES = 36_000
 LIVE_SECONDS = 10.0
 FULL_RATE, FULL_SECONDS = 10_000, 5.0

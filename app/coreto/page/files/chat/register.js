@@ -64,7 +64,7 @@ addKey((key) => {
   if (key === "q" && mayInvite()) toggleInvitation();
   return key === "q";
 });
-addPanel({ name: "invite", place: "tools", isShown: mayInvite, View: () => html`<button class="invite" onClick=${toggleInvitation}><kbd>Q</kbd>${lessonTexts().invitation.show}</button>` });
+addPanel({ name: "invite", place: "tools", isShown: mayInvite, View: () => html`<button class="invite" title=${lessonTexts().invitation.show} onClick=${toggleInvitation}><kbd>Q</kbd><span>${lessonTexts().invitation.show}</span></button>` });
 addPanel({
   name: "invitation",
   place: "over",

@@ -40,6 +40,8 @@ export const page = {
   notice: "",
   /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string, terminal?: string }} */
   here: {},
+  /** What a click has unfolded. @type {"" | "tabs" | "verdict" | "faults"} */
+  unfolded: "",
   /** The state at the shown moment. */
   state: NOTHING,
   /** The role that was clicked. */
@@ -80,8 +82,11 @@ export function change(changes) {
 /** Open a tab, or one of the views of the network. @param {string} name */
 export function showTab(name) {
   const shown = NETWORK_VIEWS.includes(name) ? { tab: "network", networkView: name } : { tab: name };
-  change({ ...shown, walk: page.walk?.tab === shown.tab ? page.walk : null, selected: "", message: null });
+  change({ ...shown, walk: page.walk?.tab === shown.tab ? page.walk : null, selected: "", message: null, unfolded: "" });
 }
+
+/** @param {typeof page.unfolded} name */
+export const toggleUnfolded = (name) => change({ unfolded: page.unfolded === name ? "" : name });
 
 export function goLive() {
   app.player.goLive();

@@ -1,58 +1,64 @@
-// The top of the page: the mark, the tabs, language and colours, and the health of the cluster.
+// The top of the page, in one row: the mark, the tabs, the verdict, and language and colours.
 
-import { CONDITION_LOOKS, Icon, Mark } from "../base/icons.js";
+import { Icon, Mark } from "../base/icons.js";
+import { widthOf } from "../base/measure.js";
 import { toggleTheme } from "../base/preferences.js";
-import { html } from "../base/view.js";
-import { health } from "../model/health.js";
-import { findingsStatus } from "../tap/examined.js";
-import { findings } from "../tap/shown.js";
+import { html, useSize } from "../base/view.js";
 import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
-import { conditionTexts } from "../texts/conditions.js";
-import { app, change, page, showTab } from "./app.js";
+import { app, change, page, showTab, toggleUnfolded } from "./app.js";
+import { isPhone } from "./lens-size.js";
+import { Verdict } from "./verdict.js";
 import { currentTab, offeredTabs } from "./walk.js";
+
+// All lengths are in rem.
+const TAB_PADDING = 0.7;
+const BESIDE_TABS = { min: 32, withName: 45 }; // for the mark, the verdict and the choices
 
 export function toggleLarge() {
   document.documentElement.classList.toggle("large", !page.isLarge);
-  change({ isLarge: !page.isLarge });
+  change({ isLarge: !page.isLarge, unfolded: "" });
 }
 
-function HealthPill() {
-  const texts = frameTexts();
-  if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${texts.noContact}</span>`;
-  const { level, count, all } = health(page.state);
-  if (!all && !page.isLive) return null;
-  if (!page.state.source.hasParts && level === "healthy") {
-    // That all containers run does not make a stranger's system healthy.
-    const findingCount = findings().length;
-    return html`<span class="pill health ${findingCount ? "warn" : ""}" role="status">${findingCount > 0 && html`<${Icon} name="warn" />`}${findingsStatus()}</span>`;
-  }
-  const [colour, sign] = CONDITION_LOOKS[level];
-  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${conditionTexts()[level]}${all > 0 && level !== "over" && level !== "violated" && ` · ${texts.of(count, all)}`}</span>`;
-}
-
-export function Header() {
-  const texts = frameTexts();
+function Tabs() {
   const openTab = currentTab();
+  /** @param {import("./registry.js").Tab} tab */
+  const button = (tab) => {
+    const badge = tab.badge?.() ?? 0;
+    return html`<button data-tab=${tab.name} aria-current=${tab === openTab ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
+      onClick=${() => showTab(tab.name)}>${tab.label()}${badge > 0 && html`<span class="num">${badge}</span>`}</button>`;
+  };
+  return html`<nav aria-label=${frameTexts().tabs}>${offeredTabs().map(button)}</nav>`;
+}
+
+function Choices() {
+  const texts = frameTexts();
   /** @param {() => void} action */
   const andDraw = (action) => () => {
     action();
     app.draw();
   };
-  return html`<header class="top">
-    <span class="brand row"><${Mark} /><b>Coreto</b></span>
-    <nav aria-label=${texts.tabs}>
-      ${offeredTabs().map((tab) => {
-        const badge = tab.badge?.() ?? 0;
-        return html`<button data-tab=${tab.name} aria-current=${tab === openTab ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
-          onClick=${() => showTab(tab.name)}>${tab.label()}${badge > 0 && html`<span class="num">${badge}</span>`}</button>`;
-      })}
-    </nav>
-    <span class="choices row">
-      ${LANGUAGES.map((lang) => html`<button aria-pressed=${language() === lang} onClick=${andDraw(() => setLanguage(lang))}>${lang.toUpperCase()}</button>`)}
-      <button aria-label=${texts.theme} title=${texts.theme} onClick=${andDraw(toggleTheme)}><${Icon} name="theme" /></button>
-      <button class="letters" aria-label=${texts.large} title=${texts.large} aria-pressed=${page.isLarge} onClick=${toggleLarge}>Aa</button>
-    </span>
-    <${HealthPill} />
+  return html`<span class="choices row">
+    ${LANGUAGES.map((lang) => html`<button hidden=${language() === lang} onClick=${andDraw(() => setLanguage(lang))}>${lang.toUpperCase()}</button>`)}
+    <button aria-label=${texts.theme} title=${texts.theme} onClick=${andDraw(toggleTheme)}><${Icon} name="theme" /></button>
+    <button class="letters" aria-label=${texts.large} title=${texts.large} aria-pressed=${page.isLarge} onClick=${toggleLarge}>Aa</button>
+  </span>`;
+}
+
+/** The tabs and the choices, where the row has no room for them. */
+function Menu() {
+  const isOpen = page.unfolded === "tabs";
+  return html`<div class="tab-menu unfolds">
+    <button aria-expanded=${isOpen} title=${frameTexts().tabs} onClick=${() => toggleUnfolded("tabs")}>${currentTab().label()}</button>
+    <div class="card unfolded" hidden=${!isOpen}><${Tabs} /><${Choices} /></div></div>`;
+}
+
+export function Header() {
+  const { ref, width, rem } = useSize();
+  const spare = offeredTabs().reduce((left, tab) => left - widthOf(tab.label(), 500) - TAB_PADDING, width / rem);
+  const isFolded = width > 0 && spare < BESIDE_TABS.min && !isPhone();
+  return html`<header class="top" ref=${ref}>
+    <span class="brand row"><${Mark} /><b class=${spare < BESIDE_TABS.withName ? "unseen" : ""}>Coreto</b></span>
+    <${isFolded ? Menu : Tabs} /><${Verdict} />${!isFolded && html`<${Choices} />`}
   </header>`;
 }

@@ -18,7 +18,7 @@ const KEYS = {
   arrowright: forward,
   arrowleft: backward,
   end: () => page.isLive && goLive(),
-  escape: () => change({ selected: "", message: null, notice: "" }),
+  escape: () => change({ selected: "", message: null, notice: "", unfolded: "" }),
   f: toggleLarge,
   s: () => showTab("stage"),
   l: () => showTab("lanes"),
@@ -62,6 +62,7 @@ function onKey(event) {
 function onClick(event) {
   const clicked = /** @type {Element} */ (event.target).closest("button, summary, [role=button], input[type=checkbox]");
   if (event.detail && clicked && clicked === document.activeElement) /** @type {HTMLElement} */ (clicked).blur();
+  if (page.unfolded && !event.composedPath().some((box) => box instanceof Element && box.matches(".unfolds"))) change({ unfolded: "" });
 }
 
 export function listenToKeys() {

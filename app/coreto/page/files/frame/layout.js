@@ -1,10 +1,12 @@
 // The frame around every lens.
 
-import { html } from "../base/view.js";
+import { html, useSize } from "../base/view.js";
 import { frameTexts } from "../texts/frame.js";
+import { ActiveFaults } from "./active-faults.js";
 import { page } from "./app.js";
-import { ActiveFaults, FaultKeys, RoleMenu, isTeacher } from "./breaking.js";
+import { FaultKeys, RoleMenu, isTeacher } from "./breaking.js";
 import { Header } from "./header.js";
+import { isCramped, lensSize, scrollsAsWhole } from "./lens-size.js";
 import { panels } from "./registry.js";
 import { isStale } from "./status.js";
 import { Timeline } from "./timeline.js";
@@ -12,6 +14,14 @@ import { currentTab } from "./walk.js";
 
 /** @param {import("./registry.js").Panel["place"]} place */
 const panelsAt = (place) => panels.filter((panel) => panel.place === place && panel.isShown()).map(({ name, View }) => html`<${View} key=${name} />`);
+
+/** @param {{ tab: import("./registry.js").Tab }} props */
+function Lens({ tab }) {
+  const { ref, width, height, rem } = useSize();
+  if (width) Object.assign(lensSize, { width: width / rem, height: scrollsAsWhole() ? Infinity : height / rem });
+  return html`<div class="lens-room" ref=${ref}>
+    <main class="lens lens-${tab.name} ${isCramped() ? "cramped" : ""}" key=${tab.name} tabindex="0"><${tab.View} /></main></div>`;
+}
 
 export function Layout() {
   const words = frameTexts();
@@ -24,14 +34,14 @@ export function Layout() {
     <div class="middle">
       <div class="band">${panelsAt("top")}</div>
       <div class="columns">
-        <main class="lens lens-${tab.name}" key=${tab.name} tabindex="0"><${tab.View} /></main>
+        <${Lens} tab=${tab} />
         ${side.length > 0 && html`<aside class="side" tabindex="0">${side}</aside>`}
       </div>
       <div class="floating">${notice && html`<p class="notice page-notice" role="alert">${notice}</p>`}<${RoleMenu} /></div>
     </div>
     <footer class="bottom">
       <${ActiveFaults} />
-      ${!page.isScript && (isTeacher() || tools.length > 0) && html`<div class="tools row"><${FaultKeys} /><span class="end row">${tools}</span></div>`}
+      ${!page.isScript && (isTeacher() || tools.length > 0) && html`<div class="tools row"><${FaultKeys} />${tools}</div>`}
       ${!page.isScript && html`<${Timeline} />`}
     </footer>
     ${panelsAt("over")}

@@ -52,7 +52,7 @@ export function NextButton({ begin }) {
   const lastLabel = page.isLive ? texts.live : texts.done;
   let label = begin;
   if (page.walk) label = page.walk.place + 1 < steps.length ? texts.next : lastLabel;
-  return html`<button class="primary next" onClick=${nextStep}><kbd>${texts.space}</kbd>${label}</button>`;
+  return html`<button class="primary next" title=${label} onClick=${nextStep}><kbd>${texts.space}</kbd><span>${label}</span></button>`;
 }
 
 /** A row of numbered phases; those before `now` (from 1) are done. @param {{ names: string[], now: number }} props */

@@ -134,8 +134,8 @@ function ClocksLens() {
   const counted = round?.clocks.filter(({ leftOut }) => !leftOut).map(({ name }) => name) ?? [];
   return html`<div class="headline"><h1 aria-live="polite">${unbroken(sentenceOf(round, phase, isSupposed))}</h1><${NextButton} begin=${words.begin} /></div>
     <${Phases} names=${words.phases} now=${round ? phase : 0} />
-    <div class="with-cards">
-      <div class="card clocks ${servers(page.state).length > ROOMY_MAX ? "many" : ""} ${phase < OVER ? "walking" : ""}"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
+    <div class="with-cards ${phase >= AVERAGE && round?.average !== null ? "averaged" : ""}">
+      <div class="card clocks ${servers(page.state).length > ROOMY_MAX ? "many" : ""} ${phase < OVER ? "walking" : ""} ${phase < STRIKE ? "measuring" : ""}"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
       <div class="cards">
         ${round && html`<div class="card average">
           ${phase < AVERAGE || round.average === null

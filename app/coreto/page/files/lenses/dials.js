@@ -11,6 +11,7 @@ import { clockTexts, signed } from "../texts/clocks.js";
 
 // All lengths are in rem.
 const HEIGHT = 9.6;
+const SCALE_MAX = 1.6;
 const AXIS = 6.5;
 const BESIDE = 12; // a dial with this much room has its label beside it
 const SLOT_MIN = 4.7;
@@ -69,8 +70,10 @@ function labelPlaces(markers, place, width) {
 
 /** @param {{ dials: Dial[], markers: Marker[], label: string }} props */
 export function Dials({ dials, markers, label }) {
-  const { ref, width: pixels, rem } = useSize();
-  const width = pixels / rem;
+  const { ref, width: pixels, height, rem } = useSize();
+  const room = Math.min(height / rem / HEIGHT, pixels / rem / (dials.length * (dials.length > 3 ? SLOT_MIN + 1 : BESIDE + 0.01)));
+  const scale = rem * Math.max(1, Math.min(SCALE_MAX, room));
+  const width = pixels / scale;
   const faced = [...dials].sort((one, other) => interestOf(other) - interestOf(one)).slice(0, Math.floor(width / SLOT_MIN));
   const axis = axisOf([...markers.map(({ ahead }) => ahead), ...dials.flatMap(({ ahead, before = ahead }) => [ahead, before])], Math.floor(width / 5));
   const place = (/** @type {number} */ ahead) => 2.2 + ((ahead - axis.from) / (axis.to - axis.from)) * (width - 4.4);
@@ -78,7 +81,7 @@ export function Dials({ dials, markers, label }) {
   const slot = width / Math.max(1, sorted.length);
   const labels = labelPlaces(markers, place, width);
   return html`<div class="dials" ref=${ref} role="group" aria-label=${label}>
-    ${pixels > 0 && html`<svg width=${width * rem} height=${HEIGHT * rem} viewBox="0 0 ${width} ${HEIGHT}" role="img" aria-label=${dials.map(({ name, ahead }) => `${name} ${signed(ahead, 2)}`).join(", ")}>
+    ${pixels > 0 && html`<svg width=${pixels} height=${HEIGHT * scale} viewBox="0 0 ${width} ${HEIGHT}" role="img" aria-label=${dials.map(({ name, ahead }) => `${name} ${signed(ahead, 2)}`).join(", ")}>
       <path class="axis" d="M${place(axis.from)} ${AXIS}H${place(axis.to)}${axis.ticks.map((tick) => `M${place(tick)} ${AXIS - 0.25}v0.5`).join("")}" />
       ${axis.ticks.map((tick) => html`<text class="tick" x=${place(tick)} y=${AXIS + 1.45}>${tick ? signed(tick, axis.digits) : "0"}</text>`)}
       ${markers.map((marker) => html`<g class="marker ${marker.look}"><path d="M${place(marker.ahead)} ${AXIS - 0.8}v1.35M${place(marker.ahead)} ${AXIS + 1.6}v0.4" />

@@ -1,106 +1,35 @@
-// The Overview: what Coreto is, three steps to begin with, and the latest message on its way to the disks.
+// The Overview: the servers, and the latest message on its way to their disks.
 
 import { personClass } from "../base/colours.js";
 import { CONDITION_LOOKS, Icon, Roof } from "../base/icons.js";
-import { unbroken } from "../base/unbroken.js";
-import { html } from "../base/view.js";
-import { listing } from "../cards/listing.js";
-import { app, change, page, runCommand, showTab } from "../frame/app.js";
-import { breakByKey, canBreak, toggleRole } from "../frame/breaking.js";
+import { html, useSize } from "../base/view.js";
+import { app, page } from "../frame/app.js";
+import { toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
-import { detailSentences, isStale, summarySentence } from "../frame/status.js";
-import { NextButton, currentStep, nextStep } from "../frame/walk.js";
-import { inOrder, majorityOf, servers, votersOf } from "../model/cluster.js";
+import { summarySentence } from "../frame/status.js";
+import { NextButton, currentStep } from "../frame/walk.js";
+import { majorityOf, servers, votersOf } from "../model/cluster.js";
 import { health, isCutOff, partitionOf, summaryOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
-import { entryOf, hasLateReport, isReported, standingOf } from "../model/log.js";
-import { hasSeveralMachines, isExternal, isLearner, machinesOf } from "../model/machines.js";
+import { entryOf, hasLateReport, standingOf } from "../model/log.js";
+import { drawnServers, hasSeveralMachines, isExternal, isLearner } from "../model/machines.js";
+import { timeOfDay } from "../texts/catalogue.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
+import { FirstSteps, SeeHow, hasFirstSteps } from "./first-steps.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/log.js").Standing} Standing */
 
-const ROOMY_MAX = 3; // more servers are drawn smaller
-const SLOW_DISK = "1200ms";
+/** The room for one server, in rem: the least, and that from which the picture grows. */
+const PLACE = { widthMin: 7.6, width: 9.6, height: 13, label: 2.7 };
+const SCALE_MAX = 1.7;
 
 /** The text of a message, unless it is private or a bot's. @param {Standing["entry"]} entry @param {string} substitute */
 function textOr(entry, substitute) {
   const { text, isText } = labelOf(entry);
   return isText ? text : substitute;
-}
-const REPORT_MS = 3000; // maximum wait for the frames that show the message
-
-/** How far this visitor has come. */
-const progress = { wrote: "", slowed: "", isSending: false, hasWatched: false };
-
-const userName = () => app.chat?.user() ?? "";
-
-/** Disks on one machine are equally fast, so one is slowed: otherwise the ✓ may come only when all have the message. @param {string} text */
-async function publish(text) {
-  const { state } = page;
-  const voters = votersOf(state);
-  const maySlow = canBreak() && health(state).level === "healthy" && !state.hasStream && voters.length > majorityOf(voters.length);
-  const slow = (maySlow && voters.find((name) => name !== state.coordinator)) || "";
-  progress.slowed = slow && !(await runCommand(`/slow-disk ${slow} ${SLOW_DISK}`)).error ? slow : "";
-  const answer = await (app.chat?.publish(text) ?? runCommand(`/publish geral ${text}`));
-  if (!progress.slowed) return answer;
-  for (const last = Date.now() + REPORT_MS; answer.index && !isReported(app.player.history.newest, answer.index) && Date.now() < last; ) {
-    await new Promise((done) => setTimeout(done, 50));
-  }
-  await runCommand(`/slow-disk ${slow} 0`);
-  return answer;
-}
-
-/** @param {SubmitEvent} event */
-async function write(event) {
-  event.preventDefault();
-  const form = /** @type {HTMLFormElement} */ (event.target);
-  const [name, text] = ["name", "text"].map((field) => String(new FormData(form).get(field) ?? "").trim());
-  if (!text || progress.isSending) return;
-  progress.isSending = true;
-  app.draw();
-  const entered = userName() ? {} : await (app.chat?.enter(name) ?? runCommand(`/login "${name.replaceAll('"', "")}"`));
-  const { error = "" } = entered.error ? entered : await publish(text);
-  Object.assign(progress, { wrote: error ? "" : text, isSending: false });
-  change({ notice: error });
-}
-
-function WriteForm() {
-  const words = logTexts().overview;
-  return html`<form onSubmit=${write}>
-    ${!userName() && html`<input name="name" defaultValue=${listing.user} required maxlength="40" aria-label=${words.name} placeholder=${words.name} autocomplete="off" autocapitalize="none" />`}
-    <input name="text" required maxlength="200" aria-label=${words.text} placeholder=${words.text} autocomplete="off" />
-    <button class="primary" disabled=${progress.isSending}>${words.send}</button>
-  </form>`;
-}
-
-/** A step shows no number, because the fault keys below have numbers. @param {{ number: number, now: number, title: string, children: import("../base/view.js").View }} props */
-const Step = ({ number, now, title, children }) => html`<li class="card step ${number < now ? "done" : number === now ? "now" : ""}">
-  <span class="num" aria-hidden="true">${number < now ? "✓" : number === now ? "→" : ""}</span><h2>${title}</h2>${children}</li>`;
-
-function Steps() {
-  const words = logTexts().overview;
-  const voters = votersOf(page.state).length;
-  const canWrite = page.isLive && !page.play;
-  const isReplaced = page.state.epoch > 1 && page.state.coordinator !== "" && new Set(app.player.history.stories.map(({ winner }) => winner).filter(Boolean)).size > 1;
-  progress.hasWatched ||= page.walk !== null;
-  const now = page.walk ? 2 : canWrite && !progress.wrote ? 1 : !progress.hasWatched ? 2 : isReplaced ? 4 : 3;
-  const seeHow = () => {
-    showTab("election");
-    nextStep();
-  };
-  return html`<ol class="steps">
-    <${Step} number=${1} now=${now} title=${words.write}>
-      ${canWrite && !progress.wrote && !page.walk ? html`<${WriteForm} />` : html`<p class="soft">${progress.wrote ? words.wrote(progress.wrote) : words.others}</p>`}<//>
-    <${Step} number=${2} now=${now} title=${words.watch(majorityOf(voters), voters)}>
-      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))} ${!page.walk && progress.slowed && unbroken(words.slowed(progress.slowed))}</p><${NextButton} begin=${words.follow} />`}<//>
-    <${Step} number=${3} now=${now} title=${words.kill}>
-      <p class="row"><span class="soft">${isReplaced ? unbroken(words.tookOver(page.state.coordinator)) : words.who}</span>
-        ${isReplaced && html`<button onClick=${seeHow}>${words.how}</button>`}</p>
-      ${now === 3 && canBreak() && html`<button class="primary" disabled=${!page.state.coordinator} onClick=${() => breakByKey("1")}><kbd>1</kbd>${words.killNow}</button>`}<//>
-  </ol>`;
 }
 
 /** @param {Role} role @param {Standing | undefined} standing */
@@ -132,6 +61,71 @@ function Copy({ role, standing }) {
   return html`<p class="copy ${has ? "ok" : "soft"}">${has ? words.copied(standing.entry.owner) : words.copying}</p>`;
 }
 
+/**
+ * Neighbours in one frame: on one side of a partition, or else on one machine. No server leaves its place for that,
+ * so a side may have several frames.
+ * @param {{ roles: Role[], standing?: Standing }} props
+ */
+function Frames({ roles, standing }) {
+  const { state } = page;
+  const sides = partitionOf(state);
+  const sideOf = (/** @type {Role} */ { name }) => sides.find(({ names }) => names.includes(name));
+  const groupOf = (/** @type {Role} */ role) => (sides.length ? sideOf(role) : role.host);
+  const starts = [...roles.keys()].filter((place) => !place || groupOf(roles[place]) !== groupOf(roles[place - 1]));
+  /** @param {Role[]} neighbours */
+  const frame = (neighbours) => {
+    const side = sideOf(neighbours[0]);
+    const isMachine = !sides.length && hasSeveralMachines(state);
+    const look = side ? `partition-side ${side.isMajority ? "ok" : "bad"}` : isMachine && "computer";
+    return html`<div class="neighbours ${look || ""}" style=${{ "--servers": String(neighbours.length) }} data-side=${side?.names.join()}>
+      ${neighbours.map((role) => html`<${Server} role=${role} standing=${standing} />`)}
+      ${side && html`<b class="host">${logTexts().overview.side(side.voterCount, votersOf(state).length, side.isMajority)}</b>`}
+      ${isMachine && html`<${Host} role=${neighbours[0]} />`}</div>`;
+  };
+  return starts.map((start, number) => frame(roles.slice(start, starts[number + 1])));
+}
+
+/** The servers in as few rows as possible, and as large as their room allows. @param {{ standing?: Standing }} props */
+function Machines({ standing }) {
+  const { ref, width, height, rem } = useSize();
+  const all = drawnServers(page.state);
+  const rowCount = width ? Math.ceil(all.length / Math.max(1, Math.floor(width / rem / PLACE.widthMin))) : 1;
+  const columns = Math.ceil(all.length / rowCount);
+  const hasLabels = partitionOf(page.state).length > 0 || hasSeveralMachines(page.state);
+  const placeHeight = PLACE.height + (hasLabels ? PLACE.label : 0);
+  const room = Math.min(width / rem / columns / PLACE.width, height / rem / rowCount / placeHeight);
+  const style = { fontSize: `${Math.max(1, Math.min(SCALE_MAX, room))}rem`, "--rows": String(rowCount), "--columns": String(columns) };
+  const rows = Array.from({ length: rowCount }, (_row, number) => all.slice(number * columns, (number + 1) * columns));
+  return html`<div class="machines ${room < 1 ? "small" : ""}" ref=${ref} style=${style}>
+    ${rows.map((roles) => html`<div class="rack"><${Frames} roles=${roles} standing=${standing} /></div>`)}</div>`;
+}
+
+/** @param {{ standing?: Standing }} props */
+function Bubble({ standing }) {
+  const words = logTexts().overview;
+  if (!standing) return html`<p class="bubble">${words.nobody}</p>`;
+  const { entry, verdict } = standing;
+  return html`<p class="bubble"><b class="tinted ${personClass(entry.user)}">${entry.user}</b><span>${textOr(entry, words.wroteMessage)}</span>
+    <span class=${verdict === "committed" ? "ok" : "soft"}><${Icon} name=${verdict === "committed" ? "ok" : "wait"} /></span></p>`;
+}
+
+/** In place of the latest message, while no message is stored. @param {{ since: number }} props when that one was written */
+function Refusal({ since }) {
+  const words = logTexts().overview;
+  const time = app.player.history.refusals.findLast((refused) => refused > since && refused <= app.player.at);
+  return html`<p class="bubble refusal"><${Icon} name="bad" /><b>${time ? words.refusedAt(timeOfDay(time)) : words.refusing}</b></p>`;
+}
+
+/** @param {{ standing: Standing }} props */
+function Outcome({ standing: { verdict, count, voters, isLeast } }) {
+  const words = logTexts().overview;
+  const { state } = page;
+  const hasLearners = servers(state).some(({ name }) => isLearner(state, name));
+  const isWiped = verdict === "committed" && !state.hasStream && count < majorityOf(voters);
+  const onDisks = isLeast ? words.onKnownDisks : hasLearners ? words.onVotersDisks : words.onDisks;
+  return html`<p class="outcome"><b class=${verdict === "committed" ? "ok" : "warn"}>${onDisks(count, voters)}</b> ${isWiped ? words.wiped : words.because[verdict]}</p>`;
+}
+
 function Picture() {
   const words = logTexts().overview;
   const { state } = page;
@@ -141,30 +135,14 @@ function Picture() {
   // In a busy chat, the message soon leaves the ends of the logs.
   const settled = new Map(write && write.committed < Infinity ? [[write.entry.index, write.entry]] : []);
   const standing = write && standingOf({ ...state, settled }, write.entry);
-  const all = servers(state);
-  const isCommitted = standing?.verdict === "committed";
-  const draw = (/** @type {Role} */ role) => html`<${Server} role=${role} standing=${standing} />`;
-  const framed = (/** @type {Role[]} */ roles) => html`<div class="computer" style=${{ "--servers": roles.length }}>${roles.map(draw)}<${Host} role=${roles[0]} /></div>`;
-  /** @param {(role: Role) => boolean} isDrawn */
-  const drawAll = (isDrawn) => {
-    const machines = machinesOf(state).map((roles) => roles.filter(isDrawn)).filter((roles) => roles.length);
-    return hasSeveralMachines(state) && !sides.length ? machines.map(framed) : machines.flat().map(draw);
-  };
-  const sides = partitionOf(state).sort((first, second) => inOrder(first.names[0], second.names[0])); // servers keep their places
-  /** @param {typeof sides[number]} side */
-  const drawSide = ({ names, voterCount, isMajority }) => html`<div class="computer partition-side ${isMajority ? "ok" : "bad"}" style=${{ "--servers": names.length }} data-side=${names.join()}>
-    ${drawAll(({ name }) => names.includes(name))}<b class="host">${words.side(voterCount, votersOf(state).length, isMajority)}</b></div>`;
-  const hasLearners = all.some(({ name }) => isLearner(state, name));
-  const isWiped = isCommitted && !state.hasStream && standing.count < majorityOf(standing.voters);
-  const onDisks = standing?.isLeast ? words.onKnownDisks : hasLearners ? words.onVotersDisks : words.onDisks;
-  return html`<div class="card journey">
-    <p class="bubble">${standing
-      ? html`<b class="tinted ${personClass(standing.entry.user)}">${standing.entry.user}</b><span>${textOr(standing.entry, words.wroteMessage)}</span>
-          <span class=${isCommitted ? "ok" : "soft"}><${Icon} name=${isCommitted ? "ok" : "wait"} /></span>`
-      : words.nobody}</p>
-    <div class="machines ${all.length > ROOMY_MAX ? "many" : ""}">${sides.map(drawSide)}${drawAll(({ name }) => !sides.some(({ names }) => names.includes(name)))}</div>
-    ${standing && html`<p class="outcome"><b class=${isCommitted ? "ok" : "warn"}>${onDisks(standing.count, standing.voters)}</b> ${isWiped ? words.wiped : words.because[standing.verdict]}</p>`}
-    <p class="status soft">${unbroken(detailSentences())}</p>
+  // An earlier message keeps its ✓, but from the back of a room that would say that all is well.
+  const isStopped = CONDITION_LOOKS[health(state).level][0] === "bad" && !followed;
+  const isRefusing = isStopped && summaryOf(state).writes === "refused" && (standing?.verdict ?? "committed") === "committed";
+  return html`<div class="card journey ${isStopped ? "stopped" : ""}">
+    ${isRefusing ? html`<${Refusal} since=${write?.added ?? 0} />` : html`<${Bubble} standing=${standing} />`}
+    <${Machines} standing=${standing} />
+    <div class="headline">${standing && (isRefusing ? html`<p class="outcome soft">${words.kept}</p>` : html`<${Outcome} standing=${standing} />`)}
+      <${SeeHow} />${!hasFirstSteps() && html`<${NextButton} begin=${words.follow} />`}</div>
   </div>`;
 }
 
@@ -181,12 +159,12 @@ function troubleOf(name) {
 function Overview() {
   const words = logTexts().overview;
   const count = servers(page.state).length;
-  const services = Object.entries(words.services).filter(([name]) => page.state.roles[name]);
-  return html`<h1 class="welcome">${count ? words.headline(count) : summarySentence()}</h1>
-    ${count > 0 && html`<p class="chat-works strong ${isStale() ? "" : CONDITION_LOOKS[health(page.state).level][0]}" role="status">${unbroken(summarySentence())}</p>`}
-    ${count > 0 && html`<div class="overview"><${Steps} /><${Picture} />
-      <p class="services soft">${services.map(([name, job]) => html`<span><b>${name}</b> ${troubleOf(name) ? html`<b class="bad">${troubleOf(name)}</b>` : job}</span>`)}</p>
-    </div>`}`;
+  if (!count) return html`<h1>${summarySentence()}</h1>`;
+  const isNew = hasFirstSteps();
+  const services = Object.entries(words.services).filter(([name]) => page.state.roles[name] && (isNew || troubleOf(name)));
+  return html`<h1 class=${isNew ? "welcome" : "unseen"}>${isNew ? words.headline(count) : words.tab}</h1>
+    <div class="overview">${isNew && html`<${FirstSteps} />`}<${Picture} /></div>
+    ${services.length > 0 && html`<p class="services soft">${services.map(([name, job]) => html`<span><b>${name}</b> ${troubleOf(name) ? html`<b class="bad">${troubleOf(name)}</b>` : job}</span>`)}</p>`}`;
 }
 
 addTab({

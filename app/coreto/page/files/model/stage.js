@@ -12,7 +12,7 @@ import { sortOf, total } from "./traffic.js";
 /** @typedef {[number, number]} Point */
 
 export const CLIENTS = "clients";
-const WIDTH_MIN = 36;
+const WIDTH_MIN = { three: 28, five: 38, more: 52 }; // by the number of servers
 const GAP = 0.5; // between two containers
 const [BOX_MIN, BOX_MAX] = [8.5, 13]; // long names are shortened before the stage scrolls
 const AISLE = 1.8; // the least room between two kinds of containers
@@ -24,22 +24,23 @@ const LABEL_SHARES = [0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74, 0.18, 0.82]; // o
 function ownPlan(state, room, height) {
   const all = drawnServers(state);
   const isMany = all.length > 5;
-  const width = Math.max(room, isMany ? 52 : WIDTH_MIN);
+  const width = Math.max(room, isMany ? WIDTH_MIN.more : all.length > 3 ? WIDTH_MIN.five : WIDTH_MIN.three);
+  const left = width < 44 ? 3.8 : 0.22 * width;
   /** @type {Map<string, Box>} */
   const boxes = new Map();
   /** @param {string} name @param {number} x @param {number} y */
-  const put = (name, x, y) => boxes.set(name, { x, y, width: 6.6, height: 2.8 });
+  const put = (name, x, y) => boxes.set(name, { x, y, width: 7.4, height: 2.8 });
   if (state.roles.broker) put(CLIENTS, 3.8, height / 2);
-  if (state.roles.broker) put("broker", 0.22 * width, 0.2 * height);
-  if (state.roles.proxy) put("proxy", 0.22 * width, 0.8 * height);
+  if (state.roles.broker) put("broker", left, Math.min(0.2 * height, height / 2 - 4.2));
+  if (state.roles.proxy) put("proxy", left, Math.max(0.8 * height, height / 2 + 4.2));
   if (state.roles.reference) put("reference", width - 3.8, 1.9);
   if (state.hasStream) put(STREAM, width - 3.8, height - 1.9);
   const spread = (all.length > 3 || !state.roles.broker ? 2 * (1 - 1 / all.length) : 4 / 3) * Math.PI;
-  const [middle, across] = state.roles.broker ? [0.62 * width, Math.min(0.21 * width, isMany ? 15 : 11)] : [width / 2, Math.min(0.35 * width, 14)];
+  const [middle, across] = state.roles.broker ? [0.62 * width, Math.min(0.38 * width - 5.4, 0.22 * width, isMany ? 15 : 13)] : [width / 2, Math.min(0.35 * width, 14)];
   all.forEach(({ name }, place) => {
     const angle = all.length === 1 ? Math.PI / 2 : spread * (place / (all.length - 1) - 0.5);
     const y = height / 2 + 0.4 + (all.length === 1 ? 0 : (height / 2 - 2.8) * Math.sin(angle));
-    boxes.set(name, { x: middle + across * Math.cos(angle), y, width: 7.2, height: isMany ? 2.8 : 3.5 });
+    boxes.set(name, { x: middle + across * Math.cos(angle), y, width: isMany ? 7.2 : 8.8, height: isMany ? 2.8 : 3.5 });
   });
   rolesOf(state).filter(({ name }) => !boxes.has(name)).forEach(({ name }, place) => put(name, 3.8 + 7 * Math.floor(place / 2), place % 2 ? 1.9 : height - 1.9));
   return { width, height, boxes, frames: [] };

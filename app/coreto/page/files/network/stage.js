@@ -7,11 +7,13 @@ import { unbroken } from "../base/unbroken.js";
 import { html, useSize, useState } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
 import { breakIt, canBreak, toggleRole } from "../frame/breaking.js";
+import { isCramped } from "../frame/lens-size.js";
 import { panels } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, wearsRoof } from "../frame/roles.js";
-import { statusSentence } from "../frame/status.js";
+import { summarySentence } from "../frame/status.js";
 import { faultsInForce, servers } from "../model/cluster.js";
 import { summaryOf } from "../model/health.js";
+import { hasSeveralMachines } from "../model/machines.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
 import { networkTexts } from "../texts/network.js";
@@ -24,11 +26,14 @@ import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js"
 
 const CUT_MIN = 2.5; // rem; a shorter line is a click
 const ROOF_REM = 1.45; // above a server
+const HOST_REM = 1.1; // below a server
 const BASELINE = 0.35; // rem below the middle of a label
 const RECENT_SECONDS = 30; // in which a line or the button finds the latest message
 
 /** @param {Box} box */
 const styleOf = ({ x, y, width, height }) => ({ left: `${x - width / 2}rem`, top: `${y - height / 2}rem`, width: `${width}rem`, height: `${height}rem` });
+
+const hasHosts = () => hasSeveralMachines(page.state) && !isCramped();
 
 /** Select the latest message that concerns all these roles. @param {string[]} names */
 function selectLatest(names) {
@@ -67,14 +72,16 @@ function Lines({ plan, cut }) {
   const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
   const islands = state.source.hasParts ? summaryOf(state).sides : [];
   const roofs = boxesOf(servers(state).filter(wearsRoof).map(({ name }) => name)).map((box) => ({ ...box, y: box.y - ROOF_REM }));
-  const taken = [...plan.boxes.values(), ...roofs];
+  const hosts = boxesOf(hasHosts() ? servers(state).map(({ name }) => name) : []).map((box) => ({ ...box, y: box.y + HOST_REM }));
+  const taken = [...plan.boxes.values(), ...roofs, ...hosts];
   return html`<svg viewBox="0 0 ${plan.width} ${plan.height}" aria-hidden="true">
     ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join("L")}h0.01" />`)}
     ${lines.map(({ ends, sort, rate, lost, isCut }) => {
       const corners = cornersOf(plan, ends);
       const [from, to] = corners.slice(Math.floor(corners.length / 2) - 1);
       const isFew = plan.boxes.size <= 9 && state.source.hasFixedRoles;
-      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew ? `${Math.round(rate)}/s` : "";
+      // Rates come with the heartbeats: they count the checks' requests too, which an idle chat never sent.
+      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && stageChoices.hasPlumbing ? `${Math.round(rate)}/s` : "";
       const path = to && `M${corners.join("L")}`;
       const label = path && text && labelBox(from, to, widthOf(text, 650), taken);
       if (label) taken.push(label);
@@ -120,12 +127,12 @@ function Floor() {
       onPointerMove=${(/** @type {PointerEvent} */ event) => cut && setCut([cut[0], pointOf(event)])} onPointerUp=${drop} onPointerLeave=${drop}>
       ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} rem=${rem} />
       ${[...plan.boxes].map(([name, box]) => html`<${Node} key=${name} name=${name} box=${box} named=${named} />`)}
-      ${servers(page.state).map(hostOf)}
+      ${hasHosts() && servers(page.state).map(hostOf)}
     </div>`}
   </div>`;
 }
 
-export const networkHeadline = () => (page.state.source.hasParts ? statusSentence() : networkTexts().tap.headline(Object.keys(page.state.roles).length));
+export const networkHeadline = () => (page.state.source.hasParts ? summarySentence() : networkTexts().tap.headline(Object.keys(page.state.roles).length));
 
 export function Stage() {
   const words = networkTexts();

@@ -1,0 +1,57 @@
+// The header's one line on whether the chat works. The margin, the causes and the advice open on a click.
+
+import { CONDITION_LOOKS, Icon } from "../base/icons.js";
+import { widthOf } from "../base/measure.js";
+import { unbroken } from "../base/unbroken.js";
+import { html, useSize } from "../base/view.js";
+import { health } from "../model/health.js";
+import { findingsStatus } from "../tap/examined.js";
+import { findings } from "../tap/shown.js";
+import { conditionTexts } from "../texts/conditions.js";
+import { frameTexts } from "../texts/frame.js";
+import { page, toggleUnfolded } from "./app.js";
+import { summarySentence, verdictDetails } from "./status.js";
+
+const AROUND_REM = 3.9; // the sign, the arrow and the padding
+
+/**
+ * The colour, the sign, and the condition in a word, such as "Degraded · 2 of 3".
+ * @returns {{ colour: string, sign?: "ok" | "warn" | "bad" | "wait" | "pause", condition: string, line?: string } | null}
+ */
+function verdictNow() {
+  const texts = frameTexts();
+  if (page.contact === "no") return { colour: "bad", sign: "bad", condition: texts.noContact, line: summarySentence() };
+  const { level, count, all } = health(page.state);
+  const { hasParts } = page.state.source;
+  if (!all && !page.isLive) return null;
+  if (!hasParts && level === "healthy") {
+    // That all containers run does not make a stranger's system healthy.
+    const sign = findings().length ? "warn" : undefined;
+    return { colour: sign ?? "", sign, condition: findingsStatus() };
+  }
+  const [colour, sign] = CONDITION_LOOKS[level];
+  const hasCount = all > 0 && level !== "over" && level !== "violated";
+  const condition = conditionTexts()[level] + (hasCount ? ` · ${texts.of(count, all)}` : "");
+  return { colour, sign, condition, line: hasParts && level !== "violated" ? summarySentence() : "" };
+}
+
+/** The whole line, or its part before the colon, or nothing. @param {string} line @param {number} room in rem */
+function fitted(line, room) {
+  const [, head, rest] = /^(.*?)(: .*?)?\.?$/s.exec(line) ?? [];
+  const left = room - widthOf(head, 650);
+  return head && left >= 0 && html`<span class="line"><b>${head}</b>${rest && widthOf(rest) <= left && rest}</span>`;
+}
+
+export function Verdict() {
+  const { ref, width, rem } = useSize();
+  const { colour, sign, condition, line = "" } = verdictNow() ?? {};
+  const shownLine = fitted(line, width / rem - AROUND_REM);
+  const isOpen = page.unfolded === "verdict" && line !== "";
+  const content = html`${sign && html`<${Icon} name=${sign} />`}<b class=${shownLine ? "unseen" : ""}>${condition}</b>${shownLine}`;
+  const pill = line
+    ? html`<button class="pill health ${colour}" aria-expanded=${isOpen} onClick=${() => toggleUnfolded("verdict")}>${content}</button>`
+    : html`<span class="pill health ${colour}">${content}</span>`;
+  const details = () => [line, ...verdictDetails()].map((sentence) => html`<p>${unbroken(sentence)}</p>`);
+  return html`<div class="verdict-line unfolds" ref=${ref} role="status">${condition && pill}
+    ${isOpen && html`<div class="card unfolded verdict-details" tabindex="0">${details()}</div>`}</div>`;
+}
