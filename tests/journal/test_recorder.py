@@ -1,5 +1,6 @@
 """The fields that the recorder adds to an event."""
 
+import threading
 from types import SimpleNamespace
 
 import pytest
@@ -68,3 +69,18 @@ def test_events_recorded_after_the_machine_slept_have_the_current_time(monkeypat
     clocks.time = lambda: 1000.0 + 8 * 3600
     recorder.note(EVENT)
     assert [event.time for event in events] == [1000.0, 1000.0 + 8 * 3600]
+
+
+def test_event_that_another_thread_records_meanwhile_gets_another_id():
+    def clock_interrupted_once(now):
+        if threading.current_thread() is not other_thread:
+            other_thread.start()
+            other_thread.join()
+        return now
+
+    events: list[Event] = []
+    recorder = Recorder("cluster", events.append, clock_interrupted_once)
+    other_thread = threading.Thread(target=recorder.note, args=(EVENT,))
+    recorder.note(EVENT)
+    first, second = events
+    assert first.id != second.id

@@ -6,6 +6,7 @@ and clocks. The time comes from `MachineTime` or `InterpolatedTime`, which never
 
 from __future__ import annotations
 
+import itertools
 import math
 import secrets
 import threading
@@ -100,12 +101,12 @@ class Recorder:
         """Returns the role's Lamport clock. The default, `int`, returns 0: the role has none."""
         self._now = now or (_INTERPOLATED_TIME or MachineTime()).now
         self._incarnation = incarnation or secrets.token_hex(INCARNATION_ID_BYTES)
-        self._number = 0
+        self._numbers = itertools.count(1)
+        """Numbers the events. `next` is atomic, so two threads that record at once get different ids."""
 
     def note(self, event: Event) -> None:
         """Fill in the remaining fields of a new event, and pass it to the sink."""
         now, unix = self._now()
-        self._number += 1
         self._sink(
             msgspec.structs.replace(
                 event,
@@ -114,6 +115,6 @@ class Recorder:
                 lane=self._lane,
                 time=unix,
                 app=self._clock(now) if self._clock is not None else None,
-                id=f"{self._lane}:{self._incarnation}:{self._number}",
+                id=f"{self._lane}:{self._incarnation}:{next(self._numbers)}",
             )
         )
