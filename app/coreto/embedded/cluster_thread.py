@@ -71,8 +71,8 @@ class ClusterThread:
         self._thread = ThreadGroup(self._fail)
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
         """The jobs for the cluster's thread; None stops the cluster. The garbage collector may call `request_stop` at
-        any moment, and only a `SimpleQueue` allows a `put` from there. Do not rely on a timeout of its `get`, which may
-        never expire in Python 3.11."""
+        any moment, and only a `SimpleQueue` allows a `put` from there. Call its `get` without a timeout: in Python
+        3.11, that timeout may never expire."""
         self._stop_token = CancelToken(_closed_error)
         self._failure: Exception | None = None
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)

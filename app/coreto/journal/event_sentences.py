@@ -78,7 +78,7 @@ CORRECTIONS = {
 """For `ClockCorrected.how`."""
 
 SIMULATED = "simulated"
-"""The `rule` of a `Violated` event from the simulator. Its `names[0]` is then a key of `INVARIANTS`."""
+"""The `rule` of a `Violated` event from the simulator. Its `names[0]` is then the code of the invariant, such as I7."""
 INVARIANTS = {
     "I1": N_("one epoch has two coordinators"),
     "I2": N_("two servers committed different entries at the same position in the log"),
@@ -93,7 +93,7 @@ INVARIANTS = {
     "I12": N_("servers have different states after applying the same log"),
     "I13": N_("the Lamport values in the log do not increase"),
 }
-"""A sentence for the violation of each invariant in replication.md §13."""
+"""Sentences for violations of the invariants in replication.md §13. For one without, its code is shown instead."""
 
 
 def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object) -> str:

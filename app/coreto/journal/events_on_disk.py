@@ -61,8 +61,8 @@ class StoredEvents(Sequence[Event]):
         self._until = math.inf
         """`_since` and `_until` limit a view to a period; see `between`."""
         self._last_receipts: dict[str, tuple[int, Received]] = {}
-        """The last message that each lane received, with the offset of its block. Diagrams need it (see
-        `events_for_diagram`)."""
+        """The last message that each lane received, with the offset of its block. A diagram draws a message without a
+        receipt as lost if its receiver has received later ones."""
         self._ids_sent_in_block: set[str] = set()
         """The ids of the messages that were sent in the latest block."""
         self._late_receipt_count = 0

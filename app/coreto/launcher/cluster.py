@@ -1,8 +1,8 @@
 """A whole cluster on one computer: its data folder, its control endpoint, and the parts that run its roles.
 
-`Cluster` only connects these parts (docs/design/architecture.md §5). A running cluster changes in one way. A part, such
-as `OwnNetwork` after the computer got a new address, returns a new `ClusterDescription`. `_switch_to` gives it to the
-supervisor, which makes the roles match it.
+`Cluster` only connects these parts (docs/design/architecture.md §5). The configuration of a running cluster changes in
+only one way. A part, such as `OwnNetwork` after the computer got a new address, returns a new `ClusterDescription`.
+`_switch_to` gives it to the supervisor, which makes the roles match it.
 
 After the start, only the *control thread* (`ControlWorker`) changes the cluster. It answers the requests to the control
 endpoint, runs the jobs that other threads submit, and calls `_on_tick` at least once a second.

@@ -6,8 +6,8 @@ Entries are never rewritten, and replaying an old log must give the same state a
 the rules of the version that logged it. When a rule changes, the command gets a new field, or a subclass, whose default
 selects the old rule. That is why some flags, such as `uses_ids`, are true in every new entry.
 
-The structs are encoded as arrays, which begin with the `tag` of their class. `coreto schema` prints the docstrings of
-the classes that messages contain.
+The structs are encoded as arrays. If a class has a `tag`, that is the first element. `coreto schema` prints the
+docstrings of the classes that messages contain.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 `request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service. The
 docstring of each says what it asks for; `coreto schema` prints it. Fields that any request may have, such as `id` and
-`name_code`, are in `Incoming`, at the end of this file.
+`level`, are in `Incoming`, at the end of this file.
 """
 
 from __future__ import annotations

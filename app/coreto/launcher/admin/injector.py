@@ -234,7 +234,7 @@ class FaultInjector:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
         self._states[name] = state
         self._awaited_marks.pop(name, None)
-        # A fault that only the user can end, such as a slow disk, stays active after a restart.
+        # A slow disk and a clock drift stay active after a restart, until the user undoes them with a command.
         self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.undo_command}
 
     # Called by faults.

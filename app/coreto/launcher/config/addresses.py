@@ -37,6 +37,9 @@ BROKER, FOREIGN_BACKEND, XSUB, XPUB, REFERENCE_OTHER, REFERENCE, BACKEND, JOURNA
     5560  REFERENCE        the reference
     5561  BACKEND          Coreto's own servers get requests from the broker
     5562  JOURNAL          joined servers report their events, and anybody can read the journal
+
+If the cluster has a key, servers reach the reference, the journal and each other at a second port, which is 1000 higher
+and requires the key (see `net.security`).
 """
 VIEWS: dict[Format, int] = {"text": 13, "json": 14, "msgpack": 15}
 """Offsets of the views: ports 5568 and 5569. If port 5558 uses a dialect, the publications in Coreto's own format are

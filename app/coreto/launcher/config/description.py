@@ -36,7 +36,7 @@ class LabMembership(msgspec.Struct, frozen=True):
     successor: str = ""
     """The address of the machine that has replaced this one, or an empty string."""
     has_joined: bool = False
-    """Whether this data folder was created by `--take-over`. The cluster's first voters are then in other folders."""
+    """Whether this machine took over with no usable server in its data folder (see `LabState.has_joined`)."""
     is_teachers: bool = True
     """Whether this machine's servers recognise its user as the teacher."""
 

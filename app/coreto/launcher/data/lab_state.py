@@ -28,7 +28,8 @@ class LabState(msgspec.Struct, frozen=True):
     is_replaced: bool = False
     """Whether this folder's machine was the first one, until `first` took over."""
     has_joined: bool = False
-    """Whether this folder was created by `--take-over`. The cluster's first voters are then in other folders."""
+    """Whether `--take-over` found no usable server in this folder, which was new or wiped, and so created a learner.
+    The cluster's first voters then do not count as servers of this folder."""
     is_teachers: bool = True
     """Whether this folder's servers recognise its user as the teacher. False after `--take-over` without the teacher's
     code, because any student with the join code can run that."""

@@ -93,7 +93,7 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def own_names(self) -> set[str]:
         """The servers that belong in this folder: those that have a folder in `servers/`, and the founders that still
-        vote, even if their folders are lost. A folder that `--take-over` created never had the founders."""
+        vote, even if their folders are lost. With `LabState.has_joined`, the founders are not added."""
         founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
         return voters | {identity.name for identity in self.identities} | {*self.unusable, *self.blank}

@@ -5,7 +5,7 @@ Coreto runs three NATS servers on this computer (its *own* servers), unless the 
 
 The file `addresses` in the stream's folder records the location for the next start. The user may give a new one with
 `--log`. It is recorded only after the stream there has proved to continue the log that the servers have read, so a
-wrong address does no harm. The addresses contain a password: do not show them without `without_logins`.
+wrong address does no harm. The addresses may contain a password, so show them only through `without_logins`.
 """
 
 from __future__ import annotations

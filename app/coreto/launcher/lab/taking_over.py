@@ -95,7 +95,8 @@ def take_over(
 def gathered_votes_warning(
     voters: Mapping[str, str], folder_names: Collection[str], is_own_host: Callable[[str], bool]
 ) -> str:
-    """Return a warning if the take-over leaves at least half of the voters on this machine, or else an empty string.
+    """Return a warning if the voters in the data folder, together with other voters on this machine, are at least half
+    of all voters. Otherwise return an empty string.
 
     That can happen if the machines share a home folder over the network. This machine then takes over with the lost
     machine's data folder, and runs the voters in it besides the joined voter that it already had.

@@ -72,7 +72,8 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     target = offline.path / f"{BEFORE_UPGRADE}{formats[best_server.folder]}"
     try:
         for old_backup in upgrade_copies(offline.path):
-            if old_backup == target or old_backup.name.startswith("."):  # left by an interrupted upgrade
+            # These are left by an attempt that ended before it had upgraded any server, so they can be made again.
+            if old_backup == target or old_backup.name.startswith("."):
                 delete_own_files(old_backup)
     except OSError as error:
         raise change_failed(offline.path, error) from None

@@ -34,8 +34,8 @@ class ThreadRunner:
         self.roles: dict[str, Worker] = {}
 
     def check_capacity(self, servers: int) -> None:
-        # ZeroMQ aborts the process when it reaches the limit on open files. The square is for the links between the
-        # servers. `is_reserved` is true if a file descriptor with so high a number would be too close to the limit.
+        # ZeroMQ aborts the process when it reaches the limit on open files. The square is there because each server
+        # has a socket for each of the others. `is_reserved` checks whether that many files come too close to the limit.
         if is_reserved(FILES_BASE + FILES_PER_SERVER * servers + servers**2):
             raise StartError(
                 _(
