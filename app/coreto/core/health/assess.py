@@ -140,7 +140,7 @@ class _Assessment:
         return self._observations.broker
 
     def _loses_writes(self) -> bool:
-        """Whether the link from the broker to the coordinator is cut in that direction only.
+        """Whether an injected fault cuts the link from the broker to the coordinator, in that direction only.
 
         The broker still gets the coordinator's heartbeats, so it sends every write there, and the write is lost. Our
         confirmation does not show that, because the broker can get it through a follower.
@@ -198,6 +198,7 @@ class _Assessment:
             return "lost_data"
         if not any(map(self._may_lead, self._voter_names)):
             return "no_quorum"
+        # Without a confirmation, that coordinator may have just been elected, or have just failed.
         if any(self._believes_in_coordinator(status) for status in self._statuses.values()):
             return "unknown"
         return self._service_without_coordinator()
@@ -210,6 +211,7 @@ class _Assessment:
         return not self._is_stopped(name) and 2 * count > len(self._voter_names)
 
     def _believes_in_coordinator(self, status: ServerStatus) -> bool:
+        """Whether a server reports a working coordinator, and the supervisor's report does not contradict that."""
         return bool(status.hears_coordinator) and not status.lacks_quorum and self._may_lead(status.coordinator)
 
     def _service_without_coordinator(self) -> Service:
@@ -223,17 +225,17 @@ class _Assessment:
         refusing_count = sum(status.lacks_quorum is True or status.role == "learner" for status in statuses)
         restarted_count = sum(map(self._was_restarted, self._voter_names))
         hopeful_count = len(statuses) - refusing_count + restarted_count
-        if restarted_count:  # the others refused writes because these were missing
+        if restarted_count:  # the refusals may date from before these voters returned, so they do not count
             return "electing" if 2 * (len(statuses) + restarted_count) > total else "unknown"
-        if not self._observations.reaches_server_ports:  # the broker shows only the servers that it prefers
+        if not self._observations.reaches_server_ports:  # the broker chooses who answers, so we cannot count a majority
             return "electing" if hopeful_count else "no_quorum" if refusing_count else "unknown"
         if 2 * hopeful_count > total:
             return "electing"
         return "no_quorum" if not hopeful_count or 2 * refusing_count >= total else "unknown"
 
     def _reachable_count(self) -> int | None:
-        """Return how many voters answer us, or else how many run. Return None if they are a majority, because their
-        number then does not explain why writes are refused."""
+        """Return how many voters answer us. If we reach no server's own port, return how many are not known to be
+        stopped. Return None if they are a majority, because that does not explain why writes are refused."""
         total = len(self._voter_names)
         if self._observations.reaches_server_ports:
             count = sum(name in self._statuses or self._was_restarted(name) for name in self._voter_names)
@@ -343,6 +345,7 @@ class _Assessment:
                 # A majority answers us and still has no quorum, so the voters do not reach each other.
                 return "cut_off"
             believers = [other for other, status in self._statuses.items() if self._believes_in_coordinator(status)]
+            # If others hear a coordinator and this voter does not, we cannot tell which of them is out of date.
             may_be_cut_off = bool(believers) and name not in believers
             return "unknown" if may_be_cut_off else "alive"
         # If we reach no server's port, this voter's silence proves nothing: it may be working with others, out of the
@@ -417,6 +420,7 @@ class _Assessment:
         return count if 2 * count <= len(voters) else None
 
     def _has_cut(self, voters: Mapping[str, Voter]) -> bool:
+        """Whether a link between running voters is cut, or may be."""
         is_anybody_lost = any(voter.state in ("cut_off", "unknown") for voter in voters.values())
         return is_anybody_lost or self._links.has_cut([name for name in voters if not self._is_stopped(name)])
 

@@ -351,13 +351,15 @@ class ClusterCheck:
 
         - 0 if the state is healthy, is explained by programs that the supervisor has stopped, or equals the previous
           one.
-        - `SETTLE_SECONDS` for a new fault, which may end by itself.
-        - Infinity, which means the whole check, while something is still unknown.
+        - `SETTLE_SECONDS` for a new fault, which may end by itself, or while `_awaits_figures`.
+        - Infinity, which means the whole check, while something is still unknown. A voter that was `unknown` in the
+          previous check too gets only `SETTLE_SECONDS`.
         """
         state = self.state
         if self._is_external:
             return 0.0
         voter_states = {voter.state for voter in state.voters.values()}
+        # If the supervisor has stopped at least half of the voters, no wait can bring a majority.
         is_proven = state.service in ("no_quorum", "silent") and 2 * len(self._skipped & state.voters.keys()) >= len(
             state.voters
         )

@@ -102,7 +102,8 @@ BrokerPath = Literal["works", "refuses", "unconfirmed", "stranded", "silent"]
 """What became of a request through the broker that only a coordinator with a majority can answer:
 
 - `works`: it was answered.
-- `refuses`: the reply says that there is no coordinator or no majority.
+- `refuses`: the reply says that there is no coordinator or no majority. `assess` also concludes this if an injected
+  fault keeps the broker's writes from the coordinator.
 - `unconfirmed`: it got no reply, although the broker passes other requests on.
 - `stranded`: only the broker's own replies arrive, and none from a server.
 - `silent`: nothing arrives from the broker.
@@ -138,9 +139,9 @@ class Observations(msgspec.Struct, frozen=True):
     silent_learners: frozenset[str] = frozenset()
     """The learners that were asked in this check and in the previous one, and have answered neither."""
     position: int = 0
-    """A counter that the checking program raises whenever it begins a check or asks the supervisor. If the two
-    contradict each other, the one with the higher number is newer. Times would not always tell, because two readings of
-    a coarse clock may be equal. They decide only if the numbers are equal."""
+    """A counter that the checking program raises whenever it begins a check or asks the supervisor. Of a check and a
+    report, the one with the higher number is newer. Their times decide only if the numbers are equal, because two
+    readings of a coarse clock may be the same."""
 
 
 def read_status(data: Mapping[str, Any]) -> ServerStatus:
