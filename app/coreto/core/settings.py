@@ -65,8 +65,8 @@ class Settings(msgspec.Struct, frozen=True):
     """A server gives up a held write at least this long before the sender's time limit, so that its refusal arrives in
     time."""
     read_wait: float = 0.5
-    """A follower waits this long until it has applied the entries that a read must see. Then it forwards the read to
-    the coordinator."""
+    """If a follower has not applied the entries that a read must see after this time, it forwards the read to the
+    coordinator."""
     preempt: bool = True
     """Whether a returning server takes over from a coordinator of lower rank."""
     stable: float = 10.0
@@ -107,8 +107,8 @@ class Settings(msgspec.Struct, frozen=True):
     votes_by_hand: bool = False
     """Whether voters are chosen by hand. Otherwise learners replace missing voters."""
     older_forms: bool = False
-    """Whether to serve clients of the old release 048bf916. They expect a change of a channel, such as a new name, as a
-    stored message, so the servers do not publish the change itself."""
+    """Whether to serve clients of the old release 048bf916. They expect a change of a channel, such as a new topic, as
+    an ordinary message, which the prompt then sends. The servers do not publish the change itself."""
     tail_poll: float = 5.0
     """A subscriber that has received nothing for this long requests the latest messages, because the last publication
     may have been lost."""

@@ -96,7 +96,7 @@ class ExternalDispatch:
             return False
         incoming = read(raw)
         is_coreto_client = len(route) > REQ_FRAMES
-        # A new client is assigned only by a request that every external server understands. Once it is assigned, all
+        # A new client goes to the external servers only with a request that all of them understand. From then on, all
         # its reads and writes go there, because Coreto's servers do not have its data.
         external_services = COMMON_SERVICES if goes_external is None else STATEFUL_SERVICES
         if not is_reachable or is_coreto_client or incoming.code_hash:

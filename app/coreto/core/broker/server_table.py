@@ -21,7 +21,7 @@ class ConnectedServer(msgspec.Struct):
     is_up_to_date: bool
     """Whether the server can probably answer a read without waiting: it has applied everything that clients had seen at
     its *previous* heartbeat. If they had seen index 90 then, and have seen 100 by now, 90 is enough. Under load every
-    follower is a little behind, so none would pass a stricter test."""
+    follower is a little behind, so a stricter test would send most reads to the coordinator."""
 
 
 class ServerTable:

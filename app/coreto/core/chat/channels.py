@@ -10,8 +10,8 @@ For example, the channel `a` is created at log index 7, and renamed to `b`:
     places        ("ana", _ID_PREFIX + "7") -> how far Ana has read
 
 Every command in the log is applied by the rules of the version that wrote it (`wire.log.APPLY_VERSION`). Before version
-8, read positions were stored under the names of channels. The first newer command calls `begin_using_ids`, which moves
-these rows.
+8, read positions were stored under the names of channels. The first newer command about a channel or a read position
+calls `begin_using_ids`, which moves these rows.
 """
 
 from __future__ import annotations

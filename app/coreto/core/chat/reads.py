@@ -384,7 +384,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
 
     Each conversation includes the number of its unread messages. If `after` is set, return only the conversations that
     changed after this log index. A reply has at most `PLACES_MAX` of the user's stored conversations, and names the
-    rest in `omitted`; the client asks for those with `only`. A request with neither field is an *overview*.
+    rest in `omitted`; the client asks for those with `only`. A request without `after` and `only` is an *overview*.
     """
     # 1. Choose the conversations. The row with the empty name says how far the user has read all of them.
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)

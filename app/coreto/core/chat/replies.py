@@ -21,7 +21,7 @@ from coreto.wire.services import Refused
 _ROW_BYTES = 120
 """Approximate bytes of a message in a reply, without its text."""
 _RULES_ABOUT_SENDER = frozenset({"sender_unknown", "name_is_channel", "request_needless", "request_teacher"})
-"""The refusals whose sentence names the command's `user`. The others name its `target`."""
+"""The refusals whose sentence names the command's `user`."""
 
 
 def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> dict[str, Any]:

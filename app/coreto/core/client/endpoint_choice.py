@@ -2,8 +2,9 @@
 
 The client keeps its connection to the broker, and at most one other. If the broker is gone, or fails to answer, the
 client *searches*: it sends a *probe* (a `status` request) to one server after the other, the coordinator first. It
-takes the first that belongs to the same cluster and has a coordinator. If a whole round finds none, any server of the
-cluster will do: it holds a write during an election, or refuses it for the true reason.
+takes the first that belongs to the same cluster and has a coordinator. A *round* tries each server once. If the first
+round finds none, any server of the cluster will do: it holds a write during an election, or refuses it for the true
+reason.
 
 An unplugged computer closes no connection, and at first it looks like a slow one. So if a reply from another computer
 is late, the client probes that endpoint. If the probe's reply is late too, the client searches for a server, but it
@@ -21,8 +22,7 @@ For example, the cable of a remote broker is pulled, on a fast network:
            From now on the broker gets a probe every second (`_probe_broker_at`), until it answers one.
 
 Clients learn the servers' addresses beforehand: now and then a request asks for the list of servers, which comes with
-its reply. If the client knows the reference, it asks the reference at the end of each round, which may list new
-servers.
+its reply. If the client knows the reference, it also asks that at the end of each round, to find new servers.
 """
 
 from __future__ import annotations
@@ -283,6 +283,7 @@ class EndpointChoice:
         old_addresses = self.server_list.servers.values()
         self.server_list = server_list
         if self.address == self._reference:
+            # The round has tried the old addresses already, so it continues with the new ones only.
             self._untried_addresses = [
                 address for address in self._addresses_by_preference() if address not in old_addresses
             ]
@@ -355,6 +356,7 @@ class EndpointChoice:
 
     @property
     def _wants_server(self) -> bool:
+        """Whether requests should go to a server, and not to the broker."""
         return self._through == "server" or self._broker_state is not _BrokerState.WORKING
 
     def _clear_timeouts(self) -> None:
@@ -425,6 +427,8 @@ class EndpointChoice:
         return {name: latest_addresses.get(name, address) for name, address in self._allowed_servers.items()}
 
     def _addresses_by_preference(self) -> list[str]:
+        """Return the servers' addresses in the order in which a round tries them. The one in use wins a tie, so that
+        the client does not move between equally good servers."""
         servers = self._servers()
         best_address = self._fallback_address or servers.get(self.server_list.coordinator)
         current_address = self.address if self._is_using_server else ""

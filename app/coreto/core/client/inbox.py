@@ -11,9 +11,9 @@ returns. The next fetch of a topic is due:
 The messages of a channel have the numbers 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again.
 But log indexes always increase. So they show whether a message is new.
 
-A channel's *id* (`created`) is the log index of its creation. Each fetch carries it, so the reply says if the channel
-was renamed or removed. The subscription then moves to the new name, or waits for a *successor*: the next channel with
-the old name.
+A channel's *id* (`created`) is the log index of its creation. Once it is known, each fetch carries it, so the reply
+says if the channel was renamed or removed. The subscription then moves to the new name, or waits for a *successor*: the
+next channel with the old name.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
 
 FETCH_PACE = 0.05
-"""Seconds between two fetches of a topic, multiplied by the number of topics. So under steady traffic a client sends
-about 20 fetches a second, and stays below its rate limit."""
+"""Under steady traffic, the pause between two fetches of a topic is this many seconds times the number of topics. So a
+client sends about 20 fetches a second in all, and stays below its rate limit."""
 FETCH_TIMEOUT = 2.0
 """Seconds until an unanswered fetch is retried."""
 CONFIRM_TRIES = 5

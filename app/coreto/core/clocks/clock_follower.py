@@ -137,8 +137,8 @@ class ClockFollower:
             return None
         seconds_gained = -sum(correction.seconds for correction in later)
         # A coarse clock moves in steps, such as 15.6 ms on Windows. One step would look like a drift of hundreds of
-        # ppm, so less than two steps count as unknown. The coordinator's step is not sent to us, but it is the part of
-        # `_error` that remains without the other two (see `ClockPoll.error`).
+        # ppm, so a gain of less than two steps counts as unknown. The coordinator's clock may be the coarser one. We
+        # get its step from `_error`, which is half the round trip + the larger step + a margin (`ClockPoll.error`).
         step = max(self._clock.resolution, self._error - self._round_trip / 2 - ERROR_MARGIN)
         if step > ERROR_MARGIN and abs(seconds_gained) < 2 * step:
             return None

@@ -3,8 +3,8 @@
 The other server reads its clock at some moment between our request and its reply. If we assume that this was halfway
 between them, the error is at most half the round trip. So we ask a few times, and keep the fastest reply.
 
-A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of 15.6
-ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
+A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of
+15.6 ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
 reading of the other clock makes the offset too small, and early readings of ours make it too large. They never add up,
 so the error grows by the larger of the two steps.
 """

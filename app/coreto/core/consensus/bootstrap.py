@@ -210,7 +210,7 @@ class ClusterDiscovery:
             self._round_interval = min(self._round_interval, JOIN_TIMEOUT / 4)  # several rounds before the timeout
         self._next_round_at = now + self._round_interval
         if self._addresses:
-            # A new request replaces an unanswered one. With a fixed pause, a slow server's reply would never count.
+            # A new request replaces an unanswered one. So a reply counts only if it takes less time than the pause.
             self._round_interval *= 2
         return True
 

@@ -49,8 +49,7 @@ class LateReplyDetector:
         self._round_deadlines.append(deadline)
 
     def on_heartbeat(self, coordinator: str, now: float, *, may_pre_vote: bool) -> None:
-        """Drop the suspicion if another server coordinates. `may_pre_vote`: whether this server sends pre-votes at
-        all."""
+        """`may_pre_vote`: whether this server sends pre-votes at all."""
         if self.suspicion is None:
             return
         if coordinator != self.suspicion.coordinator:
@@ -74,7 +73,8 @@ class LateReplyDetector:
             self._backoff.on_late_reply(self._deadline_of(rounds_ago), now)
 
     def _on_false_suspicion(self, suspicion: Suspicion, now: float) -> None:
-        """Lengthen the timeouts, and the running election timeout too, because the coordinator was alive."""
+        """Lengthen the timeouts, because the coordinator was alive. The election timeout is kept from one heartbeat to
+        the next, so it must be chosen anew."""
         self.suspicion = None
         self._backoff.on_late_reply(suspicion.since, now)
         self._failure_detector.choose_new_timeout(now)

@@ -15,9 +15,10 @@ for good; if the new disk were lost too, the two intact servers would not be a m
 
     {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
 
-The coordinator also changes the voters by itself. It promotes learners while the cluster has fewer voters than it began
-with, and replaces a voter that has been silent for ten minutes. A person can do both with `promote` and `remove`. Every
-automatic change begins in `_check_members`.
+A person changes the voters with `promote` and `remove`. The coordinator also does so by itself, in `_check_members`. It
+promotes learners while the cluster has fewer voters than it began with, and fewer than five. If a voter has been silent
+for ten minutes, it promotes a learner, if it has one, and then removes that voter. With the setting `votes_by_hand`,
+it promotes only a learner that has the name and the host of a voter.
 """
 
 from __future__ import annotations
@@ -47,13 +48,14 @@ LEARNER_TIMEOUT = 5.0
 CHECK_INTERVAL = 0.05
 """Seconds between two checks whether the voters should change."""
 NAME_GRACE = 5.0
-"""For this many seconds after its first JOIN, a server may have the same name as the one that it replaces."""
+"""For this many seconds after its first JOIN, a learner may share its name with another server. That is the time to
+find out whether the other one is dead, or the name is taken (`_is_name_taken`)."""
 REMAINING_VOTERS_MIN = 3
 """The coordinator keeps at least this many voters when it removes a dead one."""
 MISSING_AFTER = 60.0
 """Seconds without a reply after which a voter is reported as missing."""
 REPLACE_AFTER = 600.0
-"""Seconds without a reply after which a voter is replaced."""
+"""Seconds without a reply after which a voter may be replaced."""
 
 
 class Learner(msgspec.Struct):
@@ -181,6 +183,7 @@ class Membership:
             return
         if self._replica.coordinator_state.is_voter(message.sender):
             return
+        # `_first_join_at` has every learner, and also the servers that were refused because of their names.
         has_room = message.sender in self.learners or len(self._first_join_at) < LEARNERS_MAX
         if not has_room:
             return
@@ -387,6 +390,7 @@ class Membership:
         if not dead_voter:
             return None
         voter_count = len(self._log.config.voters)
+        # With three voters, the first call adds a learner as the fourth, and the next call removes the dead one.
         if voter_count > max(self._target_voter_count, REMAINING_VOTERS_MIN):
             return self._config_without(dead_voter)
         if voter_count == self._target_voter_count:
@@ -414,7 +418,7 @@ class Membership:
             return True
         learner = self.learners[replica]
         for voter in self._log.config.voters:
-            # A voter without a known address was started together with us, and so runs on our own host.
+            # We know no address of the servers that were started together with us. They run on our own host.
             voter_address = self._addresses.get(voter.replica) or voter.address or self.own_address
             if voter.name == learner.name and _host_of(voter_address) == _host_of(learner.address):
                 return True

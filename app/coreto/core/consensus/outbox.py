@@ -53,8 +53,8 @@ from coreto.wire.services import Incoming, Request
 PEER_NAMES_MAX = 1024
 """Maximum names that are remembered; far more than any real cluster has."""
 _FOR_ANY_REPLICA = (Join, RepairRequest)
-"""Messages that name no receiver, because their sender knows only an address, and not the replica id of the server that
-runs there now."""
+"""Messages that name no receiver, so that any replica accepts them. The replica id that their sender knows for an
+address may be out of date."""
 
 
 class BrokerOrigin(msgspec.Struct, frozen=True):

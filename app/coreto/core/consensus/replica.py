@@ -63,7 +63,7 @@ class Replica:
     is_streamed = False
     """Whether the log is kept in NATS JetStream (see `core.consensus.stream`)."""
     coordinator_state_type = CoordinatorState
-    """`StreamReplica` replaces this class with its own."""
+    """`StreamReplica` uses a subclass here."""
 
     def __init__(
         self, context: Context, election: Election, promised: Epoch, commit_index: int, handover_delay: float

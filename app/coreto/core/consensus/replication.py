@@ -74,7 +74,7 @@ class CoordinatorState:
         self.agreed_state_hash = NO_STATE_HASH
         """The latest hash of the chat tables that a majority agrees on."""
         self.is_disputed = False
-        """Whether voters have different hashes at a later index than that, and no majority decides between them."""
+        """Whether voters have different hashes at an index after the agreed one, and no majority decides."""
 
         self._progress_timer = ProgressTimer(now)
         """Measures the time since a voter last acknowledged new entries, for `is_stalled`."""

@@ -71,7 +71,7 @@ class AdminRequests:
         self._announced_coordinator = ""
         """The coordinator in the latest announcement on the topic `servers`."""
         self._is_announced_by_outsider = False
-        """Whether the latest announcement cannot be from one of our voters: it has no epoch, or names another server.
+        """Whether the latest announcement cannot be from one of our voters: it has no epoch, or names no voter.
         An external server that shares our proxy may announce itself too, and `status` then warns about that."""
         self.started_at = 0.0
 

@@ -54,7 +54,7 @@ class Applier:
         replica = self._replica
         applied = self._apply_entries() if has_entries else []
         if replica.is_rebuilding and (not has_entries or self._chat.applied >= replica.commit_index):
-            # After damage, the tables were emptied and filled again from the log. They have caught up now.
+            # The tables were discarded as damaged or wrong (D9), and have now been filled again from the log.
             replica.is_rebuilding = False
         if applied:
             if replica.is_coordinating:

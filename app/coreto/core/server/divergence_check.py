@@ -50,8 +50,10 @@ class DivergenceCheck:
     def verify(self, agreed: IndexedStateHash, *, is_disputed: bool) -> bool:
         """Halt and return False if our state contradicts the agreed hash.
 
-        `is_disputed`: whether voters have different hashes at a later index, and no majority decides. If our state is
-        unverified, raise `WrongTablesError` in either case, which makes the driver rebuild our tables.
+        `is_disputed`: whether voters have different hashes at a later index, and no majority decides.
+
+        An unverified server does not halt. If it has the agreed hash, it is verified from now on. Otherwise a
+        contradiction or a dispute raises `WrongTablesError`, which makes the driver rebuild our tables.
         """
         differs = self.hashes.contradicts(agreed)
         if self.hashes.is_unverified:

@@ -50,8 +50,8 @@ class Heartbeats:
         self.is_registered = False
         """Whether the reference has given us a rank since we started."""
         self.was_served = False
-        """Whether a broker has sent us a request since we started. READY says so, because a restarted broker prefers
-        the cluster that it served before (`broker.served_cluster`)."""
+        """Whether a broker has sent us a request since we started. From this flag in READY, a restarted broker
+        recognises the cluster that it served before (`broker.served_cluster`)."""
         self._last_tick_at = -inf
         self._next_ready_at = -inf
         self._next_reference_at = -inf
@@ -141,8 +141,8 @@ class Heartbeats:
         if not self.is_registered:
             return RankRequest(identity.name, address, identity.replica, self.rank, cluster=identity.cluster)
         is_coordinator = self._replica.role is Role.COORDINATOR
-        # The reference has no log, so the coordinator tells it which computers the teacher has muted. It then lists no
-        # new external server from those.
+        # The reference has no log. So the coordinator sends it the computers that the teacher has muted, or all if the
+        # class is closed. The reference lists no new external server from those.
         silenced = silenced_machines(self._chat.tables) if is_coordinator else ()
         return Heartbeat(
             identity.name,

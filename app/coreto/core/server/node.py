@@ -9,14 +9,15 @@ A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicate
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
 
-Two shortcuts save processor time (`TimerPause`); a first reading can skip every line with `_pause`. Writes, APPENDs and
-their acknowledgements are *routine* input, unless they change a role, an epoch or the voters. A *busy* server gets much
-routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server gets nothing but the same
-heartbeats, and skips the components that have no work.
+Two shortcuts save processor time (`TimerPause`); a first reading can skip every line with `_pause`. Writes at the
+coordinator, APPENDs and their acknowledgements are *routine* input, unless they change a role, an epoch or the voters.
+A *busy* server gets much routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server
+gets nothing but the same heartbeats, and skips the components that have no work.
 
 The other components, by what they do:
 
-    elections       `Election`, `Promiser`; `Follower` stores the coordinator's entries
+    elections       `Election` decides when we run; `Promiser` gives our vote to a candidate
+    replication     `Follower` stores the coordinator's entries
     members         `Joiner`, `Membership`; `HelloHandshake` proves that our disk is not an old copy
     connections     `MessageFilter`, `PeerAddresses`, `Heartbeats` (to the broker and the reference)
     disk            `DiskWriter`; `TableScrub` and `DivergenceCheck` find damaged or wrong tables
@@ -106,13 +107,13 @@ from coreto.wire.timestamps import as_clock
 NONCE_MAX = 2**52
 """Maximum of the random number that a server gets each time it starts."""
 SUSPENSION_SHARE = 0.25
-"""A gap between two iterations that is longer than this share of `suspect_min` (0.2 s by default) means that the
-process was suspended. Heartbeats wake a running server more often than that."""
+"""A gap between two iterations that is longer than this share of `Settings.suspect_min` means that the process was
+suspended. By default that is 0.25 * 0.8 = 0.2 s; heartbeats wake a running server more often."""
 
 
 class Node:
     """One server of the cluster. Creating it, and any input, may raise `WrongTablesError` if its derived tables are
-    damaged; the driver then discards them, and creates a new `Node`."""
+    damaged or wrong; the driver then discards them, and creates a new `Node`."""
 
     def __init__(self, stored: StoredState, log: LogView, tables: TableView, environment: Environment) -> None:
         self.identity = stored.identity
@@ -282,7 +283,7 @@ class Node:
         """Handle a reply of the reference.
 
         The reference may be another group's program, and anybody can send it requests. So we obey its "you belong to
-        another cluster" only until it has given us a rank (M7). It cannot halt a server that is running.
+        another cluster" only until it has given us a rank (M7).
         """
         self._pause.end()
         self.lamport.receive_external(as_clock(data.get("clock")))
@@ -485,6 +486,7 @@ class Node:
         self.unfinished = True
         self.replica.flush(now)
         if self.replica.is_coordinating:
+            # The next `flush` begins our own disk write; the entries may leave before that (D2).
             self._outbox.end_iteration(has_unwritten_changes=True)
         else:
             self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
@@ -669,6 +671,7 @@ class Node:
         """Become a candidate if we have won a pre-vote."""
         if self.election.wants_candidacy:
             self.election.wants_candidacy = False
+            # While we fill discarded tables again, we could answer no client for a long time, so others must run (D9).
             if self.replica.role is Role.FOLLOWER and self.replica.is_voter and not self.replica.is_rebuilding:
                 self.replica.become_candidate(now)
 

@@ -62,11 +62,9 @@ class RequestIntake:
     def on_forward(self, message: Forward, now: float) -> None:
         """Handle a request that a follower has forwarded."""
         # A follower forwards to the coordinator of an epoch. Every epoch that we have led since our start is newer than
-        # the one that was on our disk. So this message was sent before our restart, and we may have answered it
-        # already.
+        # the one that was on our disk. So a message with an epoch up to that one was meant for us before our restart,
+        # and we may have answered it already.
         if message.epoch <= self._promised_at_start:
-            # Any epoch that we have led since our start is newer. So this was sent to our earlier incarnation, which
-            # may have answered it already.
             return
         if not self._duplicates.record_if_new(message.sender, message.number):
             return
@@ -78,7 +76,6 @@ class RequestIntake:
         # A `session` read must not show an older state than the client has seen. Usually the broker says how new that
         # is, in `min_index`. Here nobody does, so the coordinator must answer: only it is surely up to date.
         if incoming.level == "session" and incoming.min_index == 0 and incoming.service != "status":
-            # None of our brokers knows what this client has seen, so only the coordinator is surely up to date.
             incoming.level = "linear"
         self._route(DirectOrigin(route, trusted), incoming, key=None, time_limit=DIRECT_BUDGET, min_index=0, now=now)
 
@@ -87,8 +84,8 @@ class RequestIntake:
     ) -> None:
         if not incoming.is_write and self._admin.try_answer(origin, incoming, now):
             return
-        # Every ten requests bring the next clock synchronisation forward. `status` does not count, because an open
-        # prompt or page asks for it all the time.
+        # A busy cluster synchronises its clocks more often (`Settings.sync_every`). `status` does not count, because an
+        # open prompt or page asks for it all the time.
         if incoming.service != "status":
             self._berkeley.count_request()
         self._requests.add(origin, incoming, key, time_limit, min_index, now)

@@ -78,11 +78,11 @@ class WriteAdmission:
             if self._moderation.has_decisions:
                 self._moderation.check(incoming, _write_id(request), now)
         except RefusalError:
-            # The write looks forbidden. But it may be the retry of one that was stored before the ban, and then it must
-            # get the original reply.
+            # The write looks forbidden. But it may be the retry of one that was stored before the ban. We admit such a
+            # retry: its entry has no effect, and is answered with the earlier outcome.
             command = command_for(incoming, request.key or RequestKey(0, 0, 0), self._chat, self._log)
             if self._chat.has_outcome(command):
-                return True  # the log answers a retry with the outcome of the earlier attempt
+                return True
             if self._may_refuse(request, now):
                 raise
             return False
