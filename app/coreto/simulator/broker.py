@@ -1,4 +1,7 @@
-"""Drives the broker's machine in a virtual cluster."""
+"""Drives the broker's state machine, `Dispatch`, in a virtual cluster, as `roles.broker` does on real sockets.
+
+A *link* is the id of one server's connection to the broker. It changes whenever that server restarts.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,8 @@ class Broker(VirtualRole):
         self._recorder: Recorder | None = None
         self._traffic: BrokerTraffic | None = None
         self._queued_requests: list[tuple[Route, bytes]] = []
-        """Requests that were sent while the broker was down."""
+        """Requests that were sent while the broker was down. A real ZeroMQ socket would keep them for the next broker
+        too."""
         self.start()
 
     @property
@@ -81,6 +85,7 @@ class Broker(VirtualRole):
         self._schedule_turn()
 
     def on_unsent(self, link: bytes, message: BackendMessage) -> None:
+        """Report that a message could not be sent, because the connection `link` is closed."""
         if self._dispatch is not None:
             self._dispatch.on_unsent(link, message, self._monotonic.read())
             self._schedule_turn()
@@ -107,6 +112,7 @@ class Broker(VirtualRole):
                     self._traffic.report_replies()
                 self._cluster.answer(route, body)
             case Probe(link):
+                # A probe asks whether a connection is still open. In a random run, a closed one may go unnoticed.
                 if self._cluster.server_at(link) is None and self._cluster.is_noticed():
                     dispatch.on_broken(link, self._monotonic.read())
                     self._schedule_turn()

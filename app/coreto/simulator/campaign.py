@@ -1,4 +1,7 @@
-"""Runs many seeds in several processes, shrinks failing ones, and sums up the results (`coreto simulate`)."""
+"""Runs a *campaign*: many random simulations, one for each seed, in several processes (`coreto simulate`).
+
+It also sums up their results, and saves a failed run, with fewer faults (`shrink`), in a file that can be replayed.
+"""
 
 from __future__ import annotations
 
@@ -69,8 +72,9 @@ def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[SeedReport]:
             for future in as_completed([pool.submit(_run_task, task) for task in tasks]):
                 yield future.result()
         except BaseException:
-            # The running seeds are not awaited, because nobody needs their results. The pool's thread is awaited:
-            # otherwise Python would wake it while exiting, perhaps when it has just ended.
+            # After an error or Ctrl-C, end the running seeds, because nobody needs their results. But wait for the
+            # pool's own thread: otherwise Python would try to wake that thread as it exits, which fails if the thread
+            # has just ended.
             for child in multiprocessing.active_children():
                 child.terminate()
             pool.shutdown(wait=True, cancel_futures=True)
@@ -79,8 +83,10 @@ def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[SeedReport]:
 
 @contextmanager
 def _safe_path() -> Iterator[None]:
-    """Keep new interpreters from importing a student's own socket.py from the current folder. `multiprocessing` can
-    give them neither a flag nor an environment of their own."""
+    """Keep the child processes from importing a student's own socket.py from the current folder.
+
+    `multiprocessing` cannot give them a flag or an environment of their own, so this changes ours for a while.
+    """
     was_set = "PYTHONSAFEPATH" in os.environ
     os.environ.setdefault("PYTHONSAFEPATH", "1")
     try:
@@ -91,7 +97,7 @@ def _safe_path() -> Iterator[None]:
 
 
 def _leave_interrupts_to_the_parent() -> None:
-    # The terminal sends Ctrl-C to every process.
+    # The terminal sends Ctrl-C to every process. Only the parent should react, by ending the children.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 

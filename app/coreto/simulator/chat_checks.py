@@ -1,8 +1,15 @@
-"""Compares what clients were answered and shown with a model of the chat (replication.md §13, I14 to I17).
+"""After a random run, compares what the clients received with what a simple model of the chat (`chat_model`) predicts.
 
-The model executes the committed log. After each entry, every reply that names this index is compared with it.
+The model executes the committed log. A reply names the log index that it reflects, so it is compared with the model
+right after that entry. An *operation* is a client's request with its reply. A *decision* is an act of moderation by the
+teacher, such as muting a user. These invariants of replication.md §13 are checked:
 
-An *operation* is a client's request with its reply.
+- I14: no write is logged after a decision that forbids it, and none is refused without such a decision.
+- I15: no server publishes a text that it knows to be hidden.
+- I16: each reply equals the model's.
+- I17: a subscriber misses no message of a channel, even if the channel is renamed.
+
+Who may use a protected name is checked by `name_rivals.judge_names`, for the few names in `CONTESTED`.
 """
 
 from __future__ import annotations
@@ -90,8 +97,10 @@ class _Refusal(NamedTuple):
 
 
 class _Refusals:
-    """The writes that a decision of the teacher has forbidden. Each needs a moment between its request and its reply
-    at which the decision was in force."""
+    """The writes that were refused because of a decision of the teacher.
+
+    Each is *explained* if that decision was in force at some moment between its request and its reply.
+    """
 
     def __init__(self, operations: Sequence[Operation], last_index: int) -> None:
         """Find for each refusal the range of log indexes at which it can have been decided.
@@ -103,7 +112,8 @@ class _Refusals:
         ends: list[tuple[float, int]] = sorted((reply.ended, int(reply.answer["index"])) for reply in answered)
         # highest_before[n]: the highest index in the first n replies.
         highest_before: list[int] = list(accumulate([index for _time, index in ends], max, initial=1))
-        # A write with an id may be answered with the index of an earlier attempt, but that began with it.
+        # Only writes give an upper bound, because a read may reflect an old index. A retried write may get the index of
+        # its first attempt, but `began` is the time of that first attempt.
         writes = [operation for operation in answered if operation.service in WRITES]
         starts: list[tuple[float, int]] = sorted((write.began, int(write.answer["index"])) for write in writes)
         # lowest_after[n], once reversed: the lowest index among the writes that began after the first n.
@@ -215,7 +225,7 @@ class _MessageRow(NamedTuple):
 
 
 def _search_results(model: ChatModel, data: Mapping[str, Any], lowest_index: int) -> list[_MessageRow]:
-    """Return the result of a search that has come down to the log index `lowest_index`."""
+    """Return the expected result of a search. A search goes backwards, and this one has stopped at `lowest_index`."""
     matches = []
     for name, conversation in (model.channels | model.users).items():
         if "places" in data and name not in data["places"]:

@@ -13,7 +13,7 @@ from coreto.wire.log import ChannelCommand, Command, ModerateCommand, PlaceComma
 from coreto.wire.services import TEACHER
 
 HIDDEN = "(hidden by the teacher)"
-"""The text of a hidden message in the language of virtual servers."""
+"""What virtual servers, which always speak English, show in place of a text that the teacher has hidden."""
 PRIVATE = "(private message)"
 """What virtual servers show in place of a text that the reader may not see."""
 
@@ -43,9 +43,11 @@ class ChatModel:
         self.executed: dict[int, Command] = {}
         """The commands that had an effect, by log index."""
         self.unlisted: set[str] = set()
-        """The users who have logged in for the first time since the class was closed."""
+        """The users whose first login came while the class was closed. `users` does not list them until it is open
+        again."""
         self._is_closed = self._is_slow = False
         self._muted: dict[str, str] = {}
+        """For each muted user: the computer that is muted with that user, or an empty string."""
         self._machines: dict[str, str] = {}
         """The computer from which each user has last written, or first logged in."""
         self._hidden: set[int] = set()
@@ -53,14 +55,24 @@ class ChatModel:
         self._hidden_until: dict[str, int] = {}
         """For each user: the log index up to which all of this user's texts are hidden."""
         self._first_unanswered: dict[int, int] = {}
+        """For each session of a broker: the lowest `seq` that may still be executed."""
         self._seen_keys: set[tuple[int, int]] = set()
+        """The (session id, `seq`) of every command so far."""
         self._attempts: dict[str, tuple[bool, tuple[int, int]]] = {}
-        """For each id: whether its latest attempt succeeded, and the key of its latest attempt through a broker."""
+        """For each request id: whether its latest attempt succeeded, and the key of its latest attempt through a
+        broker."""
 
     def is_new(self, index: int, command: Command) -> bool:
-        """Whether a command must be executed, because it is neither a repetition nor late (replication.md §7). This
-        also records its key, so call it once for each command, in the order of the log."""
-        if command.kind == "open":
+        """Whether a command must be executed. Call it once for each command, in the order of the log.
+
+        A command's *key* is its broker's session id, its number `seq` in that session, and the lowest `seq` that the
+        broker had not answered yet (replication.md §7). A command is skipped if:
+
+        - the broker has already answered its `seq`, or its session is unknown;
+        - its key was seen before, so it is another copy from the broker;
+        - an attempt with the same `id` has succeeded, or a later attempt through a broker was executed.
+        """
+        if command.kind == "open":  # a broker opens a session, whose id is this log index
             self._first_unanswered[index] = 0
             return False
         session_id, seq, first_unanswered = command.key
@@ -87,6 +99,7 @@ class ChatModel:
             self._attempts[command.id] = (succeeds, latest_attempt)
         if succeeds:
             self.executed[index] = command
+            # Anybody may log in under a name just to read, so only a user's first login records the computer.
             is_first_login = command.kind == "login" and command.user not in self._machines
             if source not in ("", TEACHER) and (is_first_login or command.kind not in ("login", "place", "claim")):
                 self._machines[command.user] = source
@@ -99,7 +112,10 @@ class ChatModel:
         return {rule for rule, applies in rules.items() if applies and source != TEACHER}
 
     def may_refuse(self, user: str, source: str) -> set[str]:
-        """Return the rules by which the coordinator may refuse a message."""
+        """Return the rules by which the coordinator may refuse a message.
+
+        The slow mode depends on times, which the model lacks, so it allows either result.
+        """
         return self.forbids(user, source) | ({"slow_mode"} if self._is_slow else set())
 
     def text_at(self, index: int) -> str:

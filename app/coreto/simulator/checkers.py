@@ -2,7 +2,10 @@
 
 The checkers see all servers at once. The first server that commits an index defines the entry there (`committed`), and
 everything later is compared with that. The first violation ends the run. I1, I2, … are the numbers of the invariants in
-docs/design/replication.md §13.
+docs/design/replication.md §13; each check below states the one that it tests.
+
+`simulator.server` calls the public methods when the event in their name happens. The *chain hash* of an entry is the
+running checksum of the log up to it, so equal chain hashes mean equal logs. A *digest* is the state hash.
 """
 
 from __future__ import annotations
@@ -53,7 +56,9 @@ class Checkers:
         self._chains: dict[tuple[int, Epoch], int] = {}
         """The chain hash that was first written for each (index, epoch) at the end of a batch."""
         self._commit_indexes: dict[str, int] = {}
+        """The commit index of each replica, as of its last turn."""
         self._promised: dict[str, Epoch] = {}
+        """The promised epoch on each replica's disk, as of the last change to its log."""
         self._digests: dict[int, int] = {}
         """The digest of the first server that had applied the log up to each index."""
         self._lamports: dict[int, int] = {}
@@ -66,6 +71,7 @@ class Checkers:
         self.coordinators = 0
         """Number of epochs that had a coordinator."""
         self.acknowledged = 0
+        """Number of replies to writes that were checked against the disks."""
         self.snapshots = 0
         """Number of snapshots that were installed."""
         self.with_damaged_tables: set[Disk] = set()
@@ -94,7 +100,10 @@ class Checkers:
         """Ignore an event."""
 
     def halted(self, name: str, reason: str) -> None:
-        """Report a violation: a server halted although it was not allowed to (see `Server.may_halt`)."""
+        """Report a violation: a server halted although it was not allowed to (see `Server.may_halt`).
+
+        It counts as I5, the invariant that a server protects by halting when it is told to truncate a committed entry.
+        """
         self._fail("I5", f"{name} halted: {reason}")
 
     def sent(self, source: Node, message: PeerMessage) -> None:
@@ -116,6 +125,7 @@ class Checkers:
         if not isinstance(message, Answers):
             return
         for answer in message.items:
+            # Only writes have a positive number.
             if answer.number > 0 and answer.code in ("ok", "refused"):
                 self.acknowledged += 1
                 self._check_on_majority(name, answer.index)
@@ -151,13 +161,17 @@ class Checkers:
                 self._fail("I19", f"the snapshot of {disk.name} at {index} has other {table} than the log gives")
 
     def discarding(self, disk: Disk, error: WrongTablesError) -> None:
-        """Check that a server finds damage only in tables that a fault has changed (I20)."""
+        """A server discards its derived tables. If it calls them damaged, check that a fault has changed them (I20)."""
         if error.reason == "damaged" and disk not in self.with_damaged_tables:
             self._fail("I20", f"{disk.name} takes its intact {error.table} for damaged")
         self.with_damaged_tables.discard(disk)
 
     def after_turn(self, node: Node) -> None:
-        """Check a server's commit index and state. Call this after each of its loop iterations."""
+        """Check a server after each of its turns.
+
+        Its commit index never goes back (I5), it commits the same entries as the others (I2), and it has the same state
+        as the others had at the same applied index (I12).
+        """
         name = node.identity.name
         previous_commit = self._commit_indexes[node.identity.replica]
         commit = node.replica.commit_index

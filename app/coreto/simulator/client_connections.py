@@ -48,6 +48,7 @@ class ClientConnections:
         self._on_reply = on_reply
         self._step = step
         self.endpoints = EndpointChoice(DEFAULTS, through)
+        """The state machine that chooses between the broker and a server."""
         self.endpoints.on_handshake()
         self._break_count = 0
         """How often the connection to the broker broke."""
@@ -78,6 +79,7 @@ class ClientConnections:
             self._send(endpoint, token, service, data | self.endpoints.on_request(self._cluster.scheduler.now))
 
     def on_answer(self, route: Route, body: bytes) -> None:
+        # Only a request that went directly to a server has a generation in its route; see `_send`.
         _name, token, *generation = route
         is_direct = bool(generation)
         _service, data = read_reply(body)

@@ -128,6 +128,7 @@ class SessionClient(_Client):
         )
 
     def _new_id(self) -> str:
+        """Return the id of a new write. Its retries repeat the id, so that it takes effect once."""
         self._id_count += 1
         return f"{self.name}-{self._id_count}"
 
@@ -173,9 +174,10 @@ class SessionClient(_Client):
 
 
 class Subscriber:
-    """Uses an `Inbox` to subscribe to channels and to users' direct messages, and records the delivered messages.
+    """Uses the real client's `Inbox` to subscribe to channels and direct messages, and records what it delivers.
 
-    It follows a renamed channel to its new name, and waits for the next channel with the old one.
+    The inbox takes a publication only as a hint, and asks for the messages with `history` requests (a `Fetch`). After a
+    channel is renamed, the subscriber follows the new name. It keeps the old one too, which another channel may take.
     """
 
     def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:

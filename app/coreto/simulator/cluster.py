@@ -2,6 +2,9 @@
 
 Servers, broker and reference behave the same in every virtual cluster. A subclass of `Cluster` decides *when* something
 happens: at random (`random_cluster`), or by the commands of a script (`script_stage`).
+
+A *link* is the id of a server's connection to the broker, such as `s1/3` after its third start. The *stream* stands for
+NATS JetStream, in the runs in which that holds the log.
 """
 
 from __future__ import annotations
@@ -124,7 +127,8 @@ class Cluster(ABC):
         self.servers: Mapping[str, ServerPort] = {}
         """The servers by name. The subclass adds them."""
         self.slept = 0.0
-        """Seconds for which the computers have slept."""
+        """Seconds by which the true time of day is ahead of virtual time, because the computers were suspended
+        (`faults.ClockFaults`). A suspension stops their monotonic clocks, so it takes no virtual time."""
         self.broker: BrokerPort | None = None
         self.reference: ReferencePort | None = None
         self.stream: list[tuple[Batch, ...]] = []
@@ -201,7 +205,7 @@ class Cluster(ABC):
             watcher(name, False)
 
     def crashed(self, server: ServerPort) -> None:
-        """Report the broken connections of a crashed server to the other servers."""
+        """Tell the other servers that their connections to a crashed server broke. By chance, each may miss this."""
         notice = ConnectionBroken(server.disk.replica)
         for peer in self.servers.values():
             if peer is not server and self.happens(self.profile.hints):
@@ -222,6 +226,7 @@ class Cluster(ABC):
         self._servers_by_address[server.address] = server
 
     def server_living_at(self, address: str) -> ServerPort | None:
+        """Return the server that has this address now, whether it is up or not."""
         return self._servers_by_address.get(address)
 
     def server_at(self, link: bytes) -> ServerPort | None:
@@ -264,8 +269,11 @@ class Cluster(ABC):
             server.receive(message)
 
     def append_stream(self, after: int, batches: tuple[Batch, ...]) -> None:
-        """Append the sender's batches to the stream that holds the log, and notify every server. `after` is the number
-        of messages that the sender has read. If the stream has more, do nothing."""
+        """Append a server's batches to the stream, and notify every server.
+
+        `after` is the number of the stream's messages that the sender has read. If the stream has more, another server
+        has appended meanwhile, and the batches are rejected, as NATS would reject them.
+        """
         if after == len(self.stream):
             self.stream.append(batches)
             for server in self.servers.values():
@@ -291,6 +299,7 @@ class Cluster(ABC):
         return write_request(str(request.__struct_config__.tag), fields, 1, self.scheduler.now)
 
     def answer_server(self, name: str, answer: RankReply | ListReply) -> None:
+        """Send the reference's reply to a server."""
         self.carry(REFERENCE, name, answer, partial(self.servers[name].receive, answer))
 
     # Clients.
@@ -302,6 +311,7 @@ class Cluster(ABC):
         self._sources[name.encode()] = source
 
     def source_of(self, route: Route) -> str:
+        """Return the address of the computer from which the client with this route sends, or `TEACHER`."""
         return self._sources.get(route[0].partition(b"/")[0], "")
 
     def request(self, route: Route, raw: bytes) -> None:

@@ -1,8 +1,9 @@
-"""A virtual disk with the same interfaces as the real store. It holds only synced writes, so a crash changes nothing on
-it.
+"""The disk of a virtual server, with the same interfaces as the real store (`LogView` and `TableView`).
 
-Damage changes no data here. The batch is listed in `damaged`, and reading it raises `DamageError`. An *index* counts
-log entries, and a *position* counts the items of `batches`.
+It holds only synced writes, so a crash changes nothing on it. Unfinished writes wait in `simulator.server`.
+
+The log is a list of *batches*, each of consecutive entries. An *index* counts log entries, and a *position* counts
+batches. Simulated damage changes no data: the batch is listed in `damaged`, and reading it raises `DamageError`.
 """
 
 from __future__ import annotations
@@ -72,13 +73,17 @@ class Disk:
         self.incarnation = 0
         self.batches: list[Batch] = []
         self.meta: dict[str, Value] = {}
+        """The server's small persistent values, such as its promised epoch, by key (`Persist.meta`). Each is a
+        tuple."""
         self.tables: defaultdict[str, Table] = defaultdict(Table)
+        """The derived tables, by name."""
         self._staged: defaultdict[str, Table] = defaultdict(Table)
         """The tables of a snapshot that is still arriving. They replace `tables` when it is installed."""
         self._configs: list[tuple[int, Config]] = []
         """The log entries that change the voters, each with its index."""
         self.damaged: dict[int, bool] = {}
-        """Whether the chain hash of each damaged batch is still intact, by the first index of the batch."""
+        """The damaged batches, by their first index. The value says whether the batch's chain hash has survived,
+        against which a repaired copy can be verified."""
         self.watch: Callable[[Disk, int | Batch], None] = lambda disk, change: None
         """Gets the disk and the change: a batch to write, or the index from which the log is truncated."""
 

@@ -25,10 +25,11 @@ SMALL = msgspec.structs.replace(
     idle_after=0.0,
     search_segment=8,
 )
-"""Limits small enough to be reached in a run of a few seconds."""
+"""Settings with limits so small that a run of a few seconds reaches them."""
 WINDOWS_CLOCK_STEP = 1 / 64
 """The step of `time.monotonic` on Windows before Python 3.13, in seconds."""
 THROUGH: tuple[Through, ...] = ("broker", "either", "either", "server")
+"""The choices for `Profile.through`. "either" is listed twice, so that it is drawn twice as often."""
 
 
 class Profile(msgspec.Struct, frozen=True):
@@ -47,10 +48,12 @@ class Profile(msgspec.Struct, frozen=True):
     crash_coordinator: float = 0.0
     """Probability that a crash hits the coordinator."""
     down_high: float = 0.0
+    """The longest time until a crashed server restarts."""
     partition_rate: float = 0.0
     one_way: float = 0.0
     """Probability that a partition cuts only one direction."""
     partition_high: float = 0.0
+    """The longest duration of a partition."""
     pause_rate: float = 0.0
     disk_failure_rate: float = 0.0
     broker_crash_rate: float = 0.0
@@ -61,7 +64,7 @@ class Profile(msgspec.Struct, frozen=True):
     """Rate of address changes; ignored unless `looks_up_peers` is true."""
     publication_loss: float = 0.0
     hints: float = 0.0
-    """Probability that a broken connection is noticed."""
+    """Probability that a role notices a broken connection by itself, and not only by a timeout."""
     keep: float = 0.0
     """Probability that some unfinished writes are on disk after a crash."""
     wears_out: bool = False
@@ -77,7 +80,7 @@ class Profile(msgspec.Struct, frozen=True):
     has_teacher: bool = False
     """Whether a client closes the class, mutes users and hides messages."""
     through: Through = "broker"
-    """Where the clients that behave like ours enter the cluster."""
+    """Where the clients that behave like Coreto's own send requests: to the "broker", to a "server", or to "either"."""
     proxy_crash_rate: float = 0.0
     has_names: bool = False
     """Whether clients compete for protected names, and a teacher frees them."""
@@ -98,6 +101,7 @@ def draw_profile(random: random.Random) -> Profile:
     def maybe(value: float) -> float:
         return value if random.random() < 0.6 else 0.0
 
+    # Each draw shifts all later ones. So add a new one at the end, or every seed will give another run.
     slow_disk = random.random() < 0.3
     profile = Profile(
         delay_low=0.0002,
@@ -136,7 +140,7 @@ def draw_profile(random: random.Random) -> Profile:
         bandwidth = maybe(random.choice([30_000.0, 125_000.0]))
         damage_rate = maybe(random.choice([0.1, 0.5]))
         profile = msgspec.structs.replace(with_snapshots(profile), bandwidth=bandwidth, table_damage_rate=damage_rate)
-    # Three labs in ten have the clocks of Windows.
+    # Three in ten of the runs on separate computers have the coarse clock of Windows.
     if profile.looks_up_peers and random.random() < 0.3:
         profile = msgspec.structs.replace(profile, clock_step=WINDOWS_CLOCK_STEP)
     return profile
@@ -149,7 +153,7 @@ def with_snapshots(profile: Profile) -> Profile:
 
 
 def calmed(profile: Profile) -> Profile:
-    """Return the profile for the calm phase, in which no message is lost, duplicated or late."""
+    """Return the profile for the last, *calm* phase of a run: a reliable network, and fast disks."""
     return msgspec.structs.replace(
         profile,
         loss=0.0,

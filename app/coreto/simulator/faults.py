@@ -3,7 +3,8 @@
 Every fault has its own random generator, so omitting one fault (`Variant`) does not change the other faults. This makes
 it possible to shrink a failing run.
 
-A fault is named by its kind and number, such as "crash 3".
+A fault is named by its kind and number, such as "crash 3". The `Profile` of the run says how often each kind happens.
+`Faults` causes most kinds, `Churn` those that change the members or lose a disk, and `ClockFaults` the clock errors.
 """
 
 from __future__ import annotations
@@ -57,15 +58,16 @@ RETURN_HIGH = 1.0
 SKEW_EVERY = 4.0
 """Average seconds between two clock errors."""
 SKEWS = (0.02, 0.1, 5.0)
-"""Sizes of clock errors in seconds: one that is corrected gradually, one near the limit, and one that is corrected by a
-jump."""
+"""Sizes of clock errors in seconds: one that the servers correct gradually, one near the limit of that, and one that
+they correct by a jump."""
 SLEEP = 8 * 3600.0
-"""Seconds for which most computers sleep, once in a run."""
+"""Once in a run, most computers are suspended for this many seconds, like laptops overnight."""
 SLEEP_WITHIN = 10.0
 """Maximum seconds between the start of the faults and this sleep."""
 WRONG_CLOCK_SKEW = 3600.0
+"""One server's clock is off by this much at each of its errors, so that the others must ignore it in their average."""
 WRONG_CLOCK_SERVERS_MIN = 3
-"""Minimum servers in a run in which one clock is always wrong."""
+"""Only a run with at least this many servers has such a server, so that the good clocks are a majority."""
 
 
 class Variant(msgspec.Struct, frozen=True):
@@ -160,6 +162,7 @@ class Faults:
             self._restart(victim)
 
     def _fail_disk(self) -> None:
+        """Make a server's next write fail, which stops the server."""
         victim = self._pick_victim()
         victim.disk_fails = True
         self._restart(victim)
@@ -302,7 +305,8 @@ class Churn:
     def _erase_disk(self) -> bool:
         victim = self._random.choice(list(self._cluster.servers.values()))
         if self._last_broken is not None and self._random.random() < ERASED_AGAIN:
-            victim = self._last_broken  # the others lose nothing, so this is allowed even before it votes again
+            # Erasing the same server again is always allowed: no second disk is lost.
+            victim = self._last_broken
         elif not self._may_break_disk():
             return False
         self._last_broken = victim
@@ -323,8 +327,11 @@ class Churn:
         return True
 
     def _may_break_disk(self) -> bool:
-        """Whether a disk can be erased or damaged now. All disks must be intact, and there must be at least
-        `VOTERS_MIN` voters."""
+        """Whether a disk can be erased or damaged without risking committed entries.
+
+        The protocol survives the loss of a minority of the disks only. So the previous loss must be repaired, and there
+        must be at least `VOTERS_MIN` voters.
+        """
         configs = list(self._configs())
         has_erased_voter = any(voter.replica in self._erased for config in configs for voter in config.voters)
         has_few_voters = any(len(config.voters) < VOTERS_MIN for config in configs)
@@ -403,7 +410,10 @@ class ClockFaults:
         self._schedule_skew()
 
     def _sleep(self) -> None:
-        """Make most computers sleep at the same time."""
+        """Suspend a majority of the computers for `SLEEP` seconds, in zero virtual time.
+
+        A suspended computer's monotonic clock stands still, so its application clock falls behind its wall clock.
+        """
         servers = list(self._cluster.servers.values())
         self._cluster.slept += SLEEP
         awake_servers = self._sleep_random.sample(servers, (len(servers) - 1) // 2)

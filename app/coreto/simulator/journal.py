@@ -17,6 +17,7 @@ from coreto.journal.sink import Sink
 from coreto.simulator.virtual_time import CLOCK_START, Scheduler
 
 CLUSTER_LANE = "cluster"
+"""The lane of events that belong to no single role, such as faults."""
 
 
 class Journal:
@@ -32,7 +33,10 @@ class Journal:
     def recorder(
         self, lane: str, clock: Callable[[float], float] | None = None, lamport: Callable[[], int] = int
     ) -> Recorder:
-        """Return the recorder for a new run of a role."""
+        """Return the recorder for a new start of the role `lane`.
+
+        `clock` converts virtual time to the role's time of day, and `lamport` reads its Lamport clock (by default 0).
+        """
         self._incarnations[lane] += 1
         incarnation = str(self._incarnations[lane])
         return Recorder(lane, self._sink, clock, lamport=lamport, detailed=True, now=self._now, incarnation=incarnation)

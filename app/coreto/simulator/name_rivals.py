@@ -1,9 +1,16 @@
-"""Clients that compete for names, and the check that a name never has two owners (replication.md §13, I18).
+"""Clients that compete for protected names in a random run, and the check that a name never has two owners (I18).
 
-The check shares no code with `core.chat`. It learns from the clients' records which code each request had, and which
-digits each request for a name got.
+The rules under test (replication.md §7, "Protected names" and "Requests for names"):
 
-The *contested* names are the few that all rivals use.
+- `protect` gives a free name to whoever sends a secret *code*. From then on, the name can be used only with that code.
+- A device without the code sends `claim` with a new code, and gets four *digits* to show to the teacher.
+- With `admit`, the teacher lets every unopposed claimant use the name. The earlier owner stays a *holder*: with the old
+  code, that person can take the name back.
+- With `confirm` and the digits, or with the decision `code`, the teacher gives the name to one code for good.
+- `free` removes the protection.
+
+All rivals use the same few names, `CONTESTED`. The check replays the log in a model that shares no code with
+`core.chat`. It learns from the clients' records which code each request had, and which digits each claim got.
 
 Two fields of other modules are easy to misread. `operation.code` is no secret, but the status of a reply, such as "ok".
 `command.text` is the hash of the code in `protect`, `claim` and the decision `code`. In a message it is the message's
@@ -39,8 +46,10 @@ _TEACHER_WINDOW = 1
 
 
 class Rivals(SessionClient):
-    """Uses the contested names with any code or without one, and asks for them. As the teacher, it answers those
-    requests, frees the names and changes their codes."""
+    """One client that acts as several people: it uses and claims the contested names, with any code or without one.
+
+    If its `source` is `TEACHER`, it answers the claims instead, frees the names and changes their codes.
+    """
 
     def __init__(self, cluster: Cluster, name: str, source: str, latest_by_name: dict[str, Operation]) -> None:
         """`latest_by_name` is shared by all rivals. It has the latest successful `protect` or `claim` for each name."""
@@ -124,6 +133,8 @@ class _Holder(msgspec.Struct):
 
 
 class _Claim(msgspec.Struct):
+    """A request for a name that has an owner. `time` is that of its latest log entry."""
+
     time: float
     digits: int = 0
     """0 if no client has got a reply."""
@@ -167,7 +178,7 @@ class _ContestedName:
         return self.owner == code_hash
 
     def admit(self, time: float) -> None:
-        """Admit the claimant, if there is exactly one, who is not a holder yet, and the owner is away."""
+        """Admit the claimant, if there is exactly one, who is not a holder yet, and the owner has not written since."""
         match list(self.open_claims(time).items()):
             case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.holder_hashes():
                 self.holders.append(_Holder(code_hash))

@@ -1,4 +1,8 @@
-"""A virtual cluster with random faults: messages are late, lost, duplicated or reordered, and disks are slow."""
+"""A virtual cluster with random faults: messages are late, lost, duplicated or reordered, and disks are slow.
+
+This module decides the fate of each single message, with the probabilities of the run's `Profile`. Crashes, partitions
+and other larger faults come from `faults`, and `run` puts both together with clients.
+"""
 
 from __future__ import annotations
 
@@ -54,10 +58,11 @@ class SeededCluster(Cluster):
         self.subscribers: list[Subscriber] = []
         self.has_proxy = True
         self._sent_requests: set[tuple[str, int]] = set()
+        """The (broker, number) of each request that the broker has sent, to count its repetitions."""
         self._busy_until: dict[tuple[str, str], float] = {}
-        """When each link between two servers has sent all that waits for it."""
+        """For each (source, target): the time at which that link will have sent everything that is queued on it."""
         self._part_sent_at: dict[tuple[object, ...], float] = {}
-        """When each part of a snapshot has left the queue of its link."""
+        """For each part of a snapshot: the time at which it leaves the queue of its link."""
         self.resent = 0
         """Number of retries."""
         names = [f"s{number}" for number in range(1, servers + 1)]
@@ -68,12 +73,17 @@ class SeededCluster(Cluster):
         self.reference = Reference(self)
         for rank, name in enumerate(names, 1):
             disk = self.blank_disk(name, CLUSTER, self._initial_config)
+            # Servers on separate computers get their ranks from the reference instead.
             if not full_profile.looks_up_peers:
                 disk.meta["rank"] = (rank,)
             self.servers[name] = Server(self, disk, self.checkers)
 
     def start(self) -> None:
-        """Start the servers one after another. Those on one computer wait for the last, as with `coreto up` (E8)."""
+        """Start the servers one after another.
+
+        If they share a computer, they delay the first election until the last one, which has the highest rank, is up.
+        `coreto up` does the same (replication.md E8).
+        """
         for position, server in enumerate(self.servers.values()):
             expects_higher_rank = not self.profile.looks_up_peers and position < self.initial_size - 1
             self.scheduler.after(0.01 * position, partial(server.start, expects_higher_rank=expects_higher_rank))
@@ -116,7 +126,10 @@ class SeededCluster(Cluster):
             self.scheduler.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
-        """Queue a message behind the earlier ones on its link. No part of a snapshot may wait there twice (I21)."""
+        """Send a message to a server. If the bandwidth is limited, it first waits for the earlier ones on its link.
+
+        Check that no part of a snapshot is sent again while it is still in that queue (I21).
+        """
         now, bandwidth = self.scheduler.now, self.profile.bandwidth
         if not bandwidth:
             super().send_peer(source, target, message)

@@ -1,4 +1,4 @@
-"""Drives the reference's machine in a virtual cluster."""
+"""Drives the reference's state machine, `Registry`, in a virtual cluster."""
 
 from __future__ import annotations
 
@@ -37,6 +37,7 @@ class Reference:
 
     def crash(self, *, forgets: bool) -> None:
         """Stop immediately. If `forgets` is true, also erase the disk."""
+        # At the time -inf no server has expired yet, so this lists all that have ever registered.
         remembered_servers = (
             self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
         )

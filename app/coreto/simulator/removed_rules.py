@@ -1,6 +1,16 @@
-"""Removes one rule of the protocol at a time, to show which problem it prevents (replication.md §15).
+"""Switches off one rule of the protocol at a time, to show which problem that rule prevents (replication.md §15).
 
-Protocol scripts (in `coreto play` and on the page), puzzles and tests do this, always with virtual servers.
+    with without("dedupe"):
+        ...  # virtual servers now execute a retried request twice
+
+Protocol scripts, puzzles and tests do this, always with virtual servers. `core` has no switch for it: this module
+replaces methods and constants of `core` with deliberately wrong ones while the block runs. That is why it uses private
+names, and why the replacement affects the whole process.
+
+Each `replace` or `@instead` below registers one wrong replacement; its comment or its function's name says what the
+servers then do. Its first argument is the name of the rule that is lost, and a rule may need several replacements. A
+name that begins with a code, such as D1 or E2, refers to that rule in docs/design/replication.md. Scripts and puzzles
+name their rule in a line `# mutation: NAME`.
 """
 
 from __future__ import annotations
@@ -93,6 +103,7 @@ def _send_at_once(kind: type[Any]) -> Callable[..., None]:
     return send
 
 
+# Send a promise, or an acknowledgement, before the disk has stored what it reports.
 instead("D1 for promises", Outbox, "send_after_persist")(_send_at_once(Promise))
 instead("D1 for acks", Outbox, "send_after_persist")(_send_at_once(AppendAccepted))
 
@@ -107,6 +118,7 @@ def _count_removed_entries(original: Any, log: ReplicatedLog, index: int, commit
 
 @instead("D3 an epoch is used by one life", Node, "start")
 def _resume_own_epoch(original: Any, node: Node, now: float) -> None:
+    """After a restart, coordinate again in the epoch of the previous run, without an election."""
     original(node, now)
     if node.replica.promised.replica == node.identity.replica:
         node.replica._become_establishing(now)
@@ -126,6 +138,7 @@ def _retry_failed_sync(original: Any, server: Server) -> None:
 
 @instead("D5 damage is not the end of the log", Disk, "damages")
 def _forget_from_the_damage_on(_original: Any, disk: Disk, **_options: bool) -> tuple[()]:
+    """Treat a damaged entry as the end of the log, and drop it with all later ones, instead of repairing it."""
     if disk.damaged:
         first = min(disk.damaged)
         disk.batches = [batch for batch in disk.batches if batch.first < first]
@@ -147,6 +160,7 @@ replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, remembere
 
 @instead("D6 acknowledged entries", PeerMemory, "_is_older")
 def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, remembered: PeerDiskState) -> bool:
+    """Detect an old copy of a disk by its incarnation and its promise, but not by the entries that it lacks."""
     return hello.incarnation <= remembered.incarnation or hello.promised < remembered.promised
 
 
@@ -158,7 +172,9 @@ def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, remembered
 
 # Elections and epochs.
 
+# Leave the replica id out of epochs, so that two candidates can have the same one.
 replace("epoch without id", replica, "Epoch", lambda counter, _replica: Epoch(counter, ""))
+# Let a candidate keep its own log, even if a voter has a more up-to-date one.
 replace("P3 best log", Candidacy, "_most_up_to_date", lambda self: self._own_promise())
 # Use the candidate's own configuration to count the promises.
 replace("P3 config of the best log", Candidacy, "_config_of", lambda self, promise: self._log.config)
@@ -170,6 +186,7 @@ def _longest_log(_original: Any, candidate: Any) -> Promise:
     return max(promises, key=lambda promise: promise.last.index)
 
 
+# Let any single server count as a majority.
 for _module in (candidacy, check_quorum):
     replace(
         "majority of who seems alive", _module, "is_majority", lambda members, config: bool(members and config.voters)
@@ -219,6 +236,7 @@ replace("H4 for askers in vain", HandoverTarget, "on_candidacy_failed", lambda s
 
 @instead("A2 fencing", Follower, "on_append")
 def _accept_old_epochs(original: Any, follower: Follower, message: Any, now: float) -> None:
+    """Accept entries from a coordinator whose epoch is older than the follower's promise."""
     replica = follower._replica
     promised = replica.promised
     replica.promised = min(promised, message.epoch)
@@ -228,6 +246,7 @@ def _accept_old_epochs(original: Any, follower: Follower, message: Any, now: flo
 
 @instead("A4 truncate always", following, "adopt_batch")
 def _truncate_always(_original: Any, log: ReplicatedLog, batch: Batch, _commit: int) -> int:
+    """Cut the log wherever an APPEND begins, so that a late APPEND deletes newer entries."""
     if batch.first <= log.last.index:
         log.truncate(batch.first, 0)
     log.append_from(batch, batch.first)
@@ -248,6 +267,7 @@ replace("A4 compare epochs", ReplicatedLog, "matches", lambda self, position: po
 
 @instead("C1", CoordinatorState, "advance_commit_index")
 def _count_old_epochs(_original: Any, state: CoordinatorState) -> None:
+    """Commit any entry that a majority has stored, even one of an earlier epoch (Figure 8 of the Raft paper)."""
     state.commit_index = max(state.commit_index, reached_by_majority(_stored_indexes(state)))
 
 
@@ -275,6 +295,7 @@ def _count_learners(_original: Any, state: CoordinatorState) -> None:
 @instead("C1 a majority of all voters", Replica, "tick")
 @instead("C1 a majority of all voters", Replica, "persisted")
 def _count_only_active_peers(original: Any, replica: Replica, now: float) -> None:
+    """Commit with a majority of the servers that have answered lately, instead of a majority of all voters."""
     original(replica, now)
     state = replica.coordinator_state
     if state is not None:
@@ -309,6 +330,7 @@ replace("states are compared", StateHashes, "contradicts", lambda self, mark: Fa
 
 @instead("R1 no copy of what is on its way", PendingReply, "take_due")
 def _repeat_by_a_timer(_original: Any, reply: PendingReply, now: float) -> NextMessage | None:
+    """Repeat a large message whenever its timer expires, without probing whether it is still on its way."""
     if now < reply.due_at:
         return None
     reply.due_at = now + reply._interval_min
@@ -336,11 +358,13 @@ def _execute_again(
 def _ignore_the_key(
     _original: Any, deduplicator: Deduplicator, index: int, entry: Any, command: Any, execute: Execute
 ) -> Outcome:
+    """Execute every copy that the broker has sent of a write, unless the client's id shows the repetition."""
     return deduplicator._execute_once(index, entry, command, execute)
 
 
 @instead("definite refusal taken from one copy", Dispatch, "_on_copy_failed")
 def _first_refusal(original: Any, dispatch: Dispatch, request: Any, now: float, may_retry: bool = True) -> None:
+    """Tell the client that a write was refused as soon as one copy is, although another copy may still commit."""
     if request.refusal_code and request.number in dispatch._writes:
         dispatch._complete(request, request.refusal_body, 0)
     else:
@@ -349,6 +373,7 @@ def _first_refusal(original: Any, dispatch: Dispatch, request: Any, now: float, 
 
 @instead("new clients are shown what was there at the start", BrokerSession, "on_registered")
 def _show_anything_at_first(original: Any, session: BrokerSession, session_id: int) -> None:
+    """Let a restarted broker serve reads from a state that is older than what the previous broker has shown."""
     max_index_returned = session.max_index_returned
     original(session, session_id)
     session.max_index_returned = max(max_index_returned, 1)
@@ -356,6 +381,7 @@ def _show_anything_at_first(original: Any, session: BrokerSession, session_id: i
 
 @instead("no floor", Deduplicator, "_advance_session")
 def _no_floor(original: Any, deduplicator: Deduplicator, session_id: int, _old: int, _new: int, index: int) -> None:
+    """Never raise a session's `first_unanswered`, so that a very late copy of an answered write is not ignored."""
     original(deduplicator, session_id, 0, 0, index)
 
 
@@ -369,6 +395,7 @@ def _key_for_the_first_copy_only(original: Any, dispatch: Dispatch, request: Any
 
 @instead("unknown once a copy was sent", Dispatch, "_fail")
 def _claim_it_was_not_logged(original: Any, dispatch: Dispatch, request: Any, code: str, now: float) -> None:
+    """Answer "nothing was stored" for a write whose result is unknown."""
     original(dispatch, request, "no_coordinator" if code == "unknown" else code, now)
 
 

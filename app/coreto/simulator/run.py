@@ -1,11 +1,13 @@
-"""Runs one seed: a few seconds with faults, then a calm phase in which everything must finish.
+"""Runs one random simulation, which a seed determines: first with faults, then a *calm* phase without any.
 
 The first phase tests safety: requests are allowed to fail, but every reply must be correct. The second phase tests
 liveness: every role is running, and the network works. Within a time limit there must be one coordinator, every server
 must have applied all committed entries, a new write must succeed, and every subscriber must have all messages
 (replication.md §13).
 
-A violation carries the code of its invariant (I8, L1, …) or rule (M1, M5) in docs/design/replication.md.
+`checkers` watches the servers during the run. The methods `_judge_…` here check the clients' records at its end. An
+*operation* is one request of a client, with its reply. A violation carries the code of its invariant (I8, L1, …) or
+rule (M1, M5) in docs/design/replication.md.
 """
 
 from __future__ import annotations
@@ -58,10 +60,12 @@ PLAIN_ANSWER_MAX = 5.0
 DEFINITE_FAILURES = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
 """The codes of replies which promise that the request had no effect."""
 HANDOVER_MAX = 700.0
-"""Maximum virtual seconds until the server with the highest rank is the coordinator."""
+"""Maximum virtual seconds until the server with the highest rank is the coordinator. It is so long because a server
+that has crashed often may wait 5 minutes before it asks to take over (replication.md H4)."""
 HANDOVER_STEP = 5.0
 COPIES_MAX, ENTRIES_PER_COORDINATOR, ENTRIES_FREE = 3, 4, 200
-"""Maximum log entries for each operation, for each coordinator, and for all starts of the broker."""
+"""The log may have this many entries for each operation, plus this many for each coordinator, plus this many in all for
+the sessions that brokers open."""
 SETUP = 0.5
 """Seconds between the start of the cluster and the first request."""
 CLOCK_ASTRAY_MAX = 600.0
@@ -125,20 +129,22 @@ class Simulation:
         self.faults = Faults(self.cluster, variant)
         self.skews = ClockFaults(self.cluster)
         self.plain = [PlainClient(self.cluster, f"p{number}", f"10.0.0.{number}") for number in range(3)]
+        # A `window` is the number of requests that a client may have open at once.
         self.sessions = [
             SessionClient(self.cluster, f"c{number}", window, f"10.0.1.{number}")
             for number, window in enumerate((1, 4))
         ]
         if self.cluster.profile.has_teacher:
             self.sessions.append(SessionClient(self.cluster, "teacher", 1, TEACHER))
+        # Two more clients compete for protected names: one as students, and one as the teacher.
         sources = {"rivals": "10.0.2.0", "keeper": TEACHER} if self.cluster.profile.has_names else {}
         latest_by_name: dict[str, Operation] = {}
         self.rivals = [Rivals(self.cluster, name, source, latest_by_name) for name, source in sources.items()]
         self.sessions += self.rivals
         topics = dict.fromkeys((*CHANNELS, *CHANGING_CHANNELS), False) | dict.fromkeys(USERS, True)
-        """What subscribers follow, and whether that is a user's direct messages (True) or a channel."""
         self.subscribers: list[Subscriber] = []
         self._topics = topics
+        """What subscribers follow, and whether that is a user's direct messages (True) or a channel."""
 
     def violation(self) -> str:
         """Run both phases. Return a description of the violation, or an empty string if there was none."""
@@ -219,7 +225,7 @@ class Simulation:
             first.ask("channel", {"channel": channel})
         self.subscribers = [Subscriber(self.cluster, f"sub{number}", self._topics) for number in range(2)]
         self.cluster.subscribers.extend(self.subscribers)
-        for client in self._clients()[1:]:
+        for client in self._clients()[1:]:  # the first one goes on by itself after each reply
             client.next_request()
 
     def _wait_until(self, condition: Callable[[], bool], seconds: float, step: float = SETTLE_STEP) -> bool:
@@ -294,6 +300,7 @@ class Simulation:
             self._judge_subscriber(subscriber)
 
     def _judge_liveness(self, last_client: PlainClient) -> None:
+        """Check that the calm cluster works: a new write succeeded, and all servers follow one coordinator (L1)."""
         if last_client.operations[0].code != "ok":
             self._fail("L1", f"a new write ended as {last_client.operations[0].code or 'unanswered'}")
         nodes = self._nodes()
@@ -332,6 +339,7 @@ class Simulation:
         # Each service has its own names for the author, the target and the text of a command.
         user = data.get("user") or data.get("src") or ""
         target = data.get("channel") or data.get("dst") or data.get("place") or ""
+        # A decision has no author in the log, and its `user` is the target.
         if operation.service == "moderate":
             user, target = "", user
         expected = (

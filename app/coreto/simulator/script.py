@@ -1,4 +1,4 @@
-"""Runs protocol scripts, which control a virtual cluster step by step (replication.md §14).
+"""Parses and runs protocol scripts, which control a virtual cluster (a `Stage`) step by step.
 
 A script contains commands, each followed by its output. `run_script` runs a script, and returns its text with the new
 output. The script passes if its output has not changed, every `expect` is met, and no invariant is violated. There is
@@ -153,7 +153,10 @@ class Run:
         return [line.written if count == 1 else f"{line.written} (x{count})" for line, count in output]
 
     def execute(self, command: Command) -> list[tuple[Line, int]]:
-        """Run one command and return its output. Identical lines are returned once, with their count."""
+        """Run one command and return its output. Identical lines are returned once, with their count.
+
+        A failed check gets a note with the line of the script.
+        """
         try:
             if command.words[0] == "repeat":
                 self._repeat(command)
@@ -184,7 +187,7 @@ class Run:
                 raise ScriptError(command.line, Line(N_("a script begins with `stage` or `genesis`")))
             else:
                 COMMANDS[name][0](self.stage, arguments)
-                self.stage.greet()
+                self.stage.greet()  # a server that the command has started says HELLO
         except UsageError as error:
             usage = {"stage": STAGE_USAGE, "genesis": GENESIS_USAGE}.get(name) or COMMANDS[name][1]
             raise ScriptError(command.line, error.reason, usage) from error

@@ -1,6 +1,9 @@
-"""Reads the arguments of the commands of protocol scripts.
+"""Reads the arguments of the commands of protocol scripts (`script_commands`).
 
-An epoch is written `3.s1`: counter 3, begun by s1. `3.s1/7` is the log position of entry 7 in it.
+A function `…_in` returns what its words name, such as a server of the script's cluster (the `Stage`). If the words are
+wrong, it raises `UsageError` with a sentence for the script's author.
+
+An epoch is written `3.s1`: counter 3, begun by s1. `3.s1/7` is the log position of entry 7, written in that epoch.
 """
 
 from __future__ import annotations
@@ -16,7 +19,9 @@ from coreto.wire.log import Epoch, Position
 from coreto.wire.peer import AnyPeerMessage, PeerMessage
 
 PEER_KINDS: dict[str, type[PeerMessage]] = {str(kind.__struct_config__.tag): kind for kind in get_args(AnyPeerMessage)}
+"""The class of each message between servers, by its name in scripts, such as `append`."""
 BACKEND_KINDS = [str(kind.__struct_config__.tag) for kind in get_args(AnyBackendMessage)]
+"""The names of the messages between the broker and a server."""
 KINDS = {*PEER_KINDS, *BACKEND_KINDS, "publication", "announcement", "rank", "heartbeat", ANY}
 """The words that select messages by their kind."""
 NTH_MAX = 10_000

@@ -6,6 +6,9 @@ A script steers a virtual cluster, the `Stage`, in which no message arrives and 
     run 1               let one second pass, and deliver all messages
     crash s1
     expect s1 down
+
+Each function gets the words after the command's name. The helpers `…_in` (`script_arguments`) turn those into servers,
+numbers or messages, and raise `UsageError` if they cannot.
 """
 
 from __future__ import annotations
@@ -122,6 +125,7 @@ def _duplicate(stage: Stage, arguments: list[str]) -> None:
 
 @command("hold [FROM [TO [KIND]]]")
 def _hold(stage: Stage, arguments: list[str]) -> None:
+    """Keep these messages, also future ones, waiting during `run`, until `release`."""
     stage.links.hold(selector_in(stage, arguments))
 
 
@@ -194,11 +198,13 @@ def _fail(stage: Stage, arguments: list[str]) -> None:
 
 @command("tick SECONDS")
 def _tick(stage: Stage, arguments: list[str]) -> None:
+    """Let time pass, so that timers fire, but deliver no message."""
     stage.tick(number_in(one_argument(arguments), SECONDS_MAX))
 
 
 @command("run SECONDS")
 def _run(stage: Stage, arguments: list[str]) -> None:
+    """Let time pass, deliver the messages that are not held, and finish the writes."""
     stage.run(number_in(one_argument(arguments), SECONDS_MAX))
 
 
@@ -243,6 +249,7 @@ def _resume(stage: Stage, arguments: list[str]) -> None:
 
 @command("elect NAME")
 def _elect(stage: Stage, arguments: list[str]) -> None:
+    """Make a server a candidate for coordinator now."""
     undamaged_in(stage, one_argument(arguments)).elect()
 
 
@@ -457,7 +464,7 @@ def _put_back(stage: Stage, arguments: list[str]) -> None:
     if server.name not in stage.disk_copies:
         raise UsageError(N_("there is no copy of {name}'s folder"), name=server.name)
     server.insert(stage.disk_copies[server.name].copy())
-    server.may_halt = True
+    server.may_halt = True  # its peers may detect the old folder, and it must then halt (replication.md D6)
 
 
 @command("damage NAME INDEX [header]")

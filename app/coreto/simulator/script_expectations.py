@@ -1,4 +1,12 @@
-"""Checks the command `expect` of a protocol script against the state of its `Stage`."""
+"""Checks the command `expect` of a protocol script against the state of the script's virtual cluster, the `Stage`.
+
+The first word after `expect` is the subject (docs/design/scripts.md lists all forms):
+
+    expect coordinator s3       the whole cluster
+    expect s1 commit 4          a server
+    expect ana ok index 4       the reply to a client's last request
+    expect bia sees oi          the messages that a subscriber has received
+"""
 
 from __future__ import annotations
 
@@ -43,6 +51,7 @@ def check_expectation(stage: Stage, arguments: list[str]) -> None:
 
 
 def _require(is_met: bool, message: str, /, **fields: Line | str | int) -> None:
+    """Unless `is_met`, fail with a message that says what is true instead."""
     if not is_met:
         raise ExpectationError(Line(message, tuple(fields.items())))
 

@@ -1,11 +1,12 @@
-"""Lessons: protocol scripts that are played step by step (`coreto play`).
+"""Plays a protocol script step by step, with its comments as explanations (`coreto play`, and the web interface).
 
-A game is a lesson in progress, stored as the list of executed commands. Scripts have no randomness, so going back one
-step replays all commands but the last.
+Such a script is called a *lesson* here; docs/design/scripts.md has the format. Despite its name, `ScriptPlayer` is only
+the parsed lesson. It consists of `Part`s: a command, the comment before it (its *story*), and the `expect` commands
+after it (its *checks*). A lesson names the protocol *rule* that it explains, and can be played with that rule switched
+off (`removed_rules`), to show what goes wrong.
 
-A `ScriptPlayer` is a parsed lesson (docs/design/scripts.md has the format), and consists of `Part`s. A `Game` executes
-one part at a time, and each gives a `Step`. The *story* of a part is the comment before its command. Its *checks* are
-the `expect` commands after it.
+A `Game` is a lesson in progress. It executes one part at a time, and each gives a `Step`. Scripts have no randomness,
+so going back one step replays all commands but the last.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ SCRIPT_BYTES_MAX = 1_000_000
 """Maximum size of a script."""
 TRANSLATION_PREFIX = "pt:"
 _HEADER = re.compile(r"^(lesson|rule|mutation|verdict|watch|chapter|without|ending|ending-without): (.+)$")
+"""A line of a comment that is a setting, such as `# lesson: TITLE`, and no part of the story."""
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
 """The number with which a script's comment may begin, such as `S4. `. It is not shown."""
 
@@ -106,7 +108,7 @@ class Part(msgspec.Struct, frozen=True):
     story_without: Words = Words()
     """The text that replaces `story` if the rule is switched off."""
     watched: str = ""
-    """The entry that the page's Log lens follows from here on."""
+    """The text of the log entry that the page's Log tab highlights from here on."""
 
 
 class ScriptPlayer(msgspec.Struct, frozen=True):
@@ -118,9 +120,10 @@ class ScriptPlayer(msgspec.Struct, frozen=True):
     rule: Words
     """The protocol rule that the lesson explains."""
     removal: str
-    """The name of this rule in `without`; empty if the script names none."""
+    """The name of this rule in `removed_rules.RULES`; empty if the script names none."""
     parts: tuple[Part, ...]
     is_lesson: bool
+    """Whether the script has a title, in a line `# lesson:`."""
     ending: Words = Words()
     ending_without: Words = Words()
     """The texts after the last step, with the rule and without it."""
@@ -148,6 +151,7 @@ def read_lessons() -> list[ScriptPlayer]:
 def read_script(file: Path) -> ScriptPlayer:
     """Read a script that a user wrote. Raise `OSError`, `UnreadableError` or `ScriptError` if it cannot be played."""
     lines = as_typed(read_file(file, SCRIPT_BYTES_MAX)).splitlines()
+    # A script that was copied from the manual may still have its code fences.
     return _parse_lesson(file, "\n".join("" if line.startswith("```") else line.rstrip() for line in lines))
 
 
@@ -178,6 +182,7 @@ def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
     first_story = parts[0].story
     summary = Words(first_story.en.partition("\n")[0], first_story.pt.partition("\n")[0])
     return ScriptPlayer(
+        # A built-in lesson is named without its number: `figure-8` for S04-figure-8.txt.
         name=file.stem.partition("-")[2] if "lesson" in headers and file.parent == SCRIPTS else file.stem,
         title=_split_languages(headers["lesson"]) if "lesson" in headers else Words(file.stem),
         summary=summary,
@@ -267,7 +272,7 @@ class Game:
 
     @property
     def is_scripted(self) -> bool:
-        """Whether every step so far is one of the lesson. Otherwise its texts may be false, and are left out."""
+        """Whether the player has typed no command. After one, the stories may be false, and are left out."""
         return self.position == len(self._played_parts)
 
     @property

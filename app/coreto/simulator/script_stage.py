@@ -63,7 +63,7 @@ FLOW_STEP = 0.01
 FLOW_ROUNDS_MAX = 1000
 """Maximum rounds of deliveries at one moment."""
 INCARNATIONS_MAX = 1 << 20
-"""Maximum number of times that servers can start on one stage."""
+"""Maximum number of times that servers can start on one stage; see `IncarnationRandom`."""
 QUIET_KINDS = frozenset({"ready", "clock_ask", "clock_tell", "clock_adjust"})
 """Kinds of frequent messages that are not shown."""
 CROWD = "crowd"
@@ -142,7 +142,10 @@ class MidpointRandom(random.Random):
 
 
 class IncarnationRandom(MidpointRandom):
-    """Like `MidpointRandom`, except for the first number, which is different each time a server starts."""
+    """Like `MidpointRandom`, except for the first number, which is different each time a server starts.
+
+    The server makes a nonce of that number, by which its peers tell two starts apart (`peer_memory`).
+    """
 
     def __init__(self, number: int) -> None:
         super().__init__()
@@ -259,6 +262,7 @@ class Stage(Cluster):
 
     def add_server(self, name: str) -> Server:
         """Add a server with an empty data folder and the next rank."""
+        # Unlike in a random run, the folder already names the cluster, so the server need not search for it.
         first = next(iter(self.servers.values())).disk
         disk = self.blank_disk(name, first.cluster, first.initial_config)
         return self._put_server(disk, len(self.servers) + 1 if self._has_ranks else 0)
@@ -271,7 +275,10 @@ class Stage(Cluster):
         return server
 
     def start(self, *, together: bool = False) -> None:
-        """Start every server. `together`: all wait for the last one, as with `coreto up` (replication.md E8)."""
+        """Start every server.
+
+        With `together`, all delay the first election until the last one is up, as with `coreto up` (replication.md E8).
+        """
         last_name = list(self.servers)[-1]
         with self.without_details():
             for server in self.servers.values():
@@ -295,7 +302,7 @@ class Stage(Cluster):
         self._lines[Line(message, tuple(fields.items()))] += 1
 
     def detail(self, message: str, /, **fields: Line | str | int) -> None:
-        """Add a line of output, except during `run` and `flow`."""
+        """Add a line about a single message or write, unless `without_details` hides such lines, as during `run`."""
         if not self._hides_details:
             self.say(message, **fields)
 
@@ -355,6 +362,7 @@ class Stage(Cluster):
         self.links.put(QueuedMessage(source, target, kind, text, arrive, is_quiet))
 
     def carry_reliably(self, arrive: Callable[[], None]) -> None:
+        """Deliver at once: the messages between clients and the cluster need no command."""
         arrive()
 
     def soon(self, turn: Callable[[], None]) -> None:

@@ -1,4 +1,12 @@
-"""Formats epochs, entries, messages and writes for the output of scripts."""
+"""Formats epochs, entries, messages and writes for the output of protocol scripts (docs/design/scripts.md).
+
+    1.s3                the epoch with the counter 1, begun by s3
+    1.s3/4              the log position of entry 4, written in that epoch
+    2:open 3:x          log entries, each with its index
+    1.s3[noop open x]   a log, grouped by epoch
+
+The script files contain this output, and tests compare it. So a change here means regenerating them.
+"""
 
 from __future__ import annotations
 
@@ -91,6 +99,7 @@ def entry_text(entry: Entry) -> str:
 
 
 def _command_text(command: Command) -> str:
+    """Return a login as its user, a new channel as `#name`, and a message as its text. `open` is a broker's session."""
     if command.kind in ("open", "login"):
         return command.user or command.kind
     if command.kind == "channel":
@@ -114,6 +123,7 @@ def log_text(entries: Iterable[tuple[Epoch, Entry]]) -> str:
 
 
 def persist_text(persist: Persist) -> Line:
+    """Describe a write to disk by its changes to the log and its promise. Anything else is "auxiliary data"."""
     parts = [f"mended {entries_text(repair.batches)}" for repair in persist.repairs]
     parts += [f"cut at {change}" if isinstance(change, int) else entries_text((change,)) for change in persist.log]
     entries = ", ".join(parts)

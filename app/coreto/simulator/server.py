@@ -1,4 +1,12 @@
-"""A virtual server: drives the real state machines with a virtual disk, in a virtual `Cluster`."""
+"""A virtual server: drives the real state machines with a virtual disk, in a virtual `Cluster`.
+
+It stands in for the real driver in `roles`. Input waits in `_inputs` until the next turn, which hands it to the `Node`
+and performs the node's effects. A write waits in `_unsynced` until its virtual sync is over, so a crash can lose it.
+The server reports what it does to the `Checkers`, which test the invariants.
+
+An *incarnation* lasts from one reading of the disk (`_boot`) to the next. A crash ends it, but the server also begins a
+new one by itself, after a repair of its log or a replacement of its tables.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +67,7 @@ CLOCK_ERROR_MAX = 5.0
 DRIFT_PPM_MAX = 300.0
 """Maximum drift of a computer's clock, in ppm."""
 JOIN_AGAIN_AFTER = 1.0
-"""Seconds until the operator starts a new server again that has found no cluster."""
+"""A new server that finds no cluster exits. After this many seconds it is started again, as its operator would do."""
 
 
 class Server(VirtualRole):
@@ -126,7 +134,7 @@ class Server(VirtualRole):
         self.may_halt = False
 
     def elect(self) -> None:
-        """Become a candidate now, without a bully round."""
+        """Become a candidate now, without first asking the other voters in a pre-vote."""
         assert self.node is not None
         self.node.election.wants_candidacy = True
         self._schedule_turn()
@@ -206,7 +214,8 @@ class Server(VirtualRole):
     def _attach(self, node: Node) -> None:
         self.node = node
         self._traffic = None if self._recorder is None else ServerTraffic(node, self._recorder)
-        node.replica.reports.is_watched = False  # a seed must give the same run with a journal
+        # A watched follower applies entries sooner, and a seed must give the same run with and without a journal.
+        node.replica.reports.is_watched = False
         self._checkers.started(node)
         if self._cluster.profile.is_streamed:
             self._inputs.append(StreamChanged())
@@ -305,7 +314,10 @@ class Server(VirtualRole):
             self._search_for_cluster(self._discovery, inputs)
 
     def _search_for_cluster(self, discovery: ClusterDiscovery, inputs: list[Input]) -> None:
-        """Take a turn as a server with an empty disk (replication.md M1)."""
+        """Take a turn as a server with an empty disk.
+
+        It asks the reference for the live servers, and those for the cluster's id and first voters (replication.md M1).
+        """
         for item in inputs:
             if isinstance(item, ListReply):
                 discovery.on_list(item.rows)
@@ -353,6 +365,7 @@ class Server(VirtualRole):
         elif isinstance(item, ListReply):
             node.on_list(item.rows, now)
         elif isinstance(item, StreamChanged):
+            # Offer the whole stream; the node skips the messages that it has read.
             for sequence, batches in enumerate(self._cluster.stream, 1):
                 node.on_stream(sequence, batches, now)
         elif isinstance(item, ConnectionBroken):
@@ -461,7 +474,7 @@ class Server(VirtualRole):
                 self._reply(route, body)
             case Connect(replica, name, address):
                 self._connect_peer(replica, name, address)
-            case Reload():
+            case Reload():  # a snapshot has replaced the derived tables
                 self._checkers.installed(self.disk)
                 self._lose_memory()
                 self._boot()

@@ -22,7 +22,7 @@ class ConnectionBroken(msgspec.Struct, frozen=True):
 
 
 class Synced(msgspec.Struct, frozen=True):
-    """Reports that a server's write is on disk."""
+    """Reports that a server's write is on disk, for a script's output (`Cluster.show`). It is no `Input`."""
 
     persist: Persist
 
@@ -51,10 +51,11 @@ class DirectRequest(msgspec.Struct, frozen=True):
     route: Route
     raw: bytes
     source: str = TEACHER
+    """The address of the client's computer, or `TEACHER`."""
 
 
 class StreamChanged(msgspec.Struct, frozen=True):
-    """Notifies a server that the stream that holds the log has new messages."""
+    """Notifies a server of new messages in the NATS stream, in a run in which that holds the log."""
 
 
 Input = (

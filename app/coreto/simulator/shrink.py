@@ -1,9 +1,11 @@
-"""Shrinks a failing run by omitting faults that are not needed for the failure (`coreto simulate --replay`).
+"""Shrinks a failed random run, by omitting the faults that the failure does not need.
 
-Theory of operation (Zeller & Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 2002, the greedy
-half of ddmin). A run is described by its seed and the omitted faults. First, whole kinds of faults are omitted, then
+A run is described by its seed and by the omitted faults (a `Variant`). First, whole kinds of faults are omitted, then
 smaller and smaller groups of individual faults. Each time, the run must still violate the same invariant. The result is
-written to a file that can be replayed.
+written to a file for `coreto simulate --replay`.
+
+Source: Zeller & Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 2002. Of their algorithm
+ddmin, this uses only the step that removes a group.
 """
 
 from __future__ import annotations
@@ -53,7 +55,9 @@ class Failure(msgspec.Struct, frozen=True):
     servers: int
     violation: str
     without: tuple[str, ...] = ()
+    """The omitted kinds of faults, from `KINDS`."""
     skipped: tuple[str, ...] = ()
+    """The omitted individual faults, such as "crash 3"."""
     faults: tuple[str, ...] = ()
     """The remaining faults, in order."""
 
@@ -81,6 +85,7 @@ class _Shrinker:
     def __init__(self, report: SeedReport) -> None:
         self._seed = report.seed
         self._servers = report.servers
+        # A violation reads "I7 at 3.2500 s: …".
         self._invariant = report.violation.partition(" at ")[0]
         self._violation = report.violation
         self._variant = Variant()
@@ -88,7 +93,7 @@ class _Shrinker:
         self._run_count = 0
 
     def shrink(self) -> Failure:
-        self._try_variant(self._variant)
+        self._try_variant(self._variant)  # omits nothing, but finds out which faults the run has
         for kind in KINDS:
             self._try_variant(Variant((*self._variant.without, kind), self._variant.skipped))
         size = max(1, len(self._remaining_faults) // 2)

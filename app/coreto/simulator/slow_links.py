@@ -1,8 +1,13 @@
-"""Checks that a majority on slow links commits in time, although one of its servers is far behind (L4).
+"""Checks that a majority on slow links commits in time, although one of its servers is far behind.
 
-This is the last phase of a run whose profile limits the bandwidth. One voter is down while the log grows. Then other
-voters stop, so that no majority is possible without it, and it returns. Whoever wins the election, the missing entries
-must cross a slow link once, and little else may.
+This is the invariant L4 of docs/design/replication.md, and the last phase of a random run with limited bandwidth:
+
+1. One voter is down while the log grows.
+2. Other voters stop, so that no majority is possible without that one.
+3. The links become slow, and the voter returns.
+
+Whoever wins the election, the missing entries must now cross a slow link before anything can commit. The time limit
+leaves little room for sending them more than once.
 """
 
 from __future__ import annotations
@@ -19,15 +24,16 @@ from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
 
 BACKLOG_SECONDS = 5.0
-"""The entries that the voter misses need about this long on a link."""
+"""The log grows by as many bytes as a slow link carries in this time."""
 MESSAGE_BYTES = 1000
 """The size of each chat message among them."""
 BATCH_SIZES = (1, 10, 100)
 """How many of these messages may reach the coordinator together."""
 HIGHEST_RANK_LAGS = 0.5
-"""Probability that the highest rank is chosen to fall behind. It must then fetch the entries as a candidate (P4)."""
+"""Probability that the voter with the highest rank is chosen to fall behind. As the candidate, it must then fetch the
+entries before it can coordinate (replication.md P4)."""
 ELECTION_SECONDS = 6.0
-"""Maximum seconds for an election, also with timeouts that are lengthened (E7)."""
+"""Maximum seconds for an election, even if late answers have made the servers lengthen their timeouts."""
 STEP_SECONDS = 0.05
 """Seconds between two looks at the cluster."""
 
@@ -56,6 +62,7 @@ class SlowLinkCheck:
         self._grow_log()
         for voter in voters[majority_size:]:
             voter.crash()
+        # Wait until a surviving coordinator has noticed that it lacks a majority, and has stepped down.
         self._scheduler.run_until(self._scheduler.now + 2 * self._cluster.profile.settings.quorum_timeout)
 
         last_committed = max(self._cluster.checkers.committed)

@@ -1,8 +1,16 @@
-"""A lab in virtual time whose first machine is replaced again and again (take-over.md).
+"""Tests the rules by which a lab replaces its *first machine*, which runs the broker and gives the teacher's rights.
+
+It drives the state machines of `core.take_over` in virtual time. The terms are those of docs/design/take-over.md:
+
+- A *description* (`FirstMachine`) has a first machine's address and its *generation*, which each take-over raises.
+- In a *round*, a machine that is or was first (a `Claimant`) asks all servers whom they follow (a `Survey`). It then
+  *calls* those that must follow another description, or steps down if it finds that it was replaced.
+- A server that connects to a first machine gets that machine's description as a *greeting*.
 
 A run has two phases. First, machines crash, return, change their address and take over, also two at once, while
-messages are late or lost. Then the network heals and every machine returns. The checks read only what the effects have
-done: disks, connections and running brokers. The replicated log is left out, because no rule of the take-over reads it.
+messages are late or lost. Then the network heals and every machine returns. At the end, all must follow the machine
+with the highest generation. The checks read only what the effects have done: disks, connections and running brokers.
+The replicated log is left out, because no rule of the take-over reads it.
 """
 
 from __future__ import annotations
@@ -32,9 +40,11 @@ SURVEY_SECONDS = 2.0
 CONNECT_SECONDS = 1.0
 """Seconds between two attempts of a server to connect to its first machine."""
 CALM_DELAY = 0.01
+"""The longest delay of a message while there are no faults, in seconds."""
 
 _BLANK = FirstMachine("lab", "", 0, 0.0, "", (1, "founder"))
-"""The description of the lab's founder before it has an address: generation 1."""
+"""The description of the lab's original first machine (its founder), before that has an address. Its generation is
+1."""
 
 
 class Computer:
@@ -146,6 +156,7 @@ class JoinedServer:
         self.start()
 
     def on_call(self, key: str, first: FirstMachine) -> None:
+        """Handle a first machine's call, if it comes with the teacher's key that this server knows."""
         if self.follower is not None and self.disk is not None and self.disk.teacher == key:
             self._perform(self.follower.on_call(first, self._lab.scheduler.now))
 
@@ -189,6 +200,7 @@ class Lab:
         self.claims = [(_BLANK.generation, founder)]
         """Every take-over that has begun, with its generation."""
         self._kept_key = founder.key
+        """The founder's key, of which the teacher has kept a copy for take-overs."""
         self._loses_key = self.random.random() < 0.3
         """Whether some take-overs of this run lack the teacher's key."""
         self._loss = 0.0
@@ -212,7 +224,8 @@ class Lab:
         self.scheduler.run_until(self.scheduler.now + CALM_SECONDS)
         winner = max(self.claims, key=lambda claim: claim[0])[1]
         for server in self.servers:
-            if server.disk and server.disk.teacher != winner.key.public:  # only after a take-over without the key
+            # After a take-over without the key, servers refuse the winner's calls, so people must restart them.
+            if server.disk and server.disk.teacher != winner.key.public:
                 server.restart_at(winner.host)
         self.scheduler.run_until(self.scheduler.now + CALM_SECONDS if self._loses_key else self.scheduler.now)
         return self.violations + self._judge(winner)

@@ -1,4 +1,7 @@
-"""Virtual time: a queue of future actions, and a seed for all random numbers."""
+"""Virtual time: a queue of future actions, and a seed for all random numbers.
+
+Nothing waits. The `Scheduler` jumps from the time of one action to that of the next, so a run is fast and repeatable.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,8 @@ CLOCK_START = 1_700_000_000.0
 EVENTS_MAX = 5_000_000
 """Maximum actions in one run."""
 STEP_ROUNDING = 1e-9
-"""Seconds by which a step may come early, so that an alarm for a step never finds the clock still before it."""
+"""Seconds that `MachineClock.read` adds against rounding errors. Without them, an alarm that is set for a step of the
+clock could still read the step before."""
 
 
 class StormError(RuntimeError):
@@ -31,7 +35,7 @@ class Scheduler:
         self._scheduled_count = 0
 
     def stream(self, purpose: str) -> random.Random:
-        """Return a separate random generator for each `purpose`."""
+        """Return a separate random generator for each `purpose`, so that draws for one do not affect the others."""
         return random.Random(f"{self.seed}/{purpose}")
 
     def at(self, moment: float, action: Callable[[], None]) -> None:
@@ -55,7 +59,10 @@ class Scheduler:
 
 
 class MachineClock:
-    """The monotonic clock of one computer. It moves in steps of `step` seconds, or without steps if that is 0."""
+    """The monotonic clock of one computer. It moves in steps of `step` seconds, or without steps if that is 0.
+
+    Steps imitate a coarse clock, such as that of Windows, which advances only 64 times a second.
+    """
 
     def __init__(self, scheduler: Scheduler, step: float, machine: str) -> None:
         self.step = step
@@ -85,6 +92,8 @@ class Alarm:
         self._scheduler = scheduler
         self._action = action
         self._generation = 0
+        """Counts the calls of `set`. The scheduler cannot cancel an action, so an outdated one finds another number
+        here, and does nothing."""
 
     def set(self, moment: float) -> None:
         """Set the alarm to `moment`. Infinity turns it off."""

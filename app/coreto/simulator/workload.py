@@ -1,4 +1,7 @@
-"""The random requests of the clients in a run. They include every command that the log knows, and every read."""
+"""Draws the requests that the clients send in a random run: writes, reads, and the teacher's moderation.
+
+Together with those of `name_rivals`, they include every kind of command in the log, and every read of the chat.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ CONTESTED = ("eva", "gil")
 CREATORS = USERS[:2]
 """The users who create and change channels. They are few, so that many changes are allowed."""
 LINEAR_READ_SHARE = 0.3
-"""Probability that a read is linearizable."""
+"""Probability that a read has the level `linear`, and so must show every acknowledged write."""
 READ_MAX = 200
 """Clients mark messages as read, and the teacher hides them, only up to log indexes below this one."""
 
@@ -32,7 +35,7 @@ _REQUESTS = {
     "channels": 3,
     "users": 1,
 }
-"""How often a student asks for which service."""
+"""The weight with which a student asks for each service. `place` joins, leaves or marks a channel as read."""
 _DECISIONS = {
     "close": 2,
     "open": 10,
@@ -45,7 +48,8 @@ _DECISIONS = {
     "change_channel": 2,
     "publish": 2,
 }
-"""How often the teacher does what. Limits are lifted soon, so that most writes are allowed."""
+"""The weight of each of the teacher's actions. Lifting a restriction is likelier than imposing it, so most writes
+pass."""
 
 Request = tuple[str, dict[str, Any]]
 
@@ -70,10 +74,12 @@ def draw_request(random: Random, unique_text: str) -> Request:
         case "login":
             return service, {"user": user}
         case "place":
+            # Usually join the channel; else leave it, or only mark it as read.
             joined = random.choice(({"joined": True}, {"joined": True}, {"joined": False}, {}))
             return service, {"user": user, "place": channel, "read": random.randrange(READ_MAX), **joined}
     reads: dict[str, dict[str, Any]] = {
         "history": {"channel": channel, "limit": 5},
+        # A text is like "c0.17" (client and number), so this finds some messages of one author.
         "search": {"user": user, "text": f"{random.choice(USERS)} .{random.randrange(10)}", "limit": 5},
         "places": {"user": user},
     }

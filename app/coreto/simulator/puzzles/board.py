@@ -1,4 +1,7 @@
-"""What the player of a puzzle sees. It contains no sentences: the page words it (`texts/board.js`)."""
+"""What the player of a puzzle sees after each move: the servers, their logs, and the messages on their way.
+
+A `Board` is sent to the web page. It contains no sentences: the page makes those (`page/files/texts/board.js`).
+"""
 
 from __future__ import annotations
 
@@ -16,18 +19,18 @@ CHAT_MAX = 200
 
 
 class Tile(msgspec.Struct, frozen=True):
-    """An entry of a log. Only noops and chat messages are shown."""
+    """An entry of a log, which the page draws as a tile. Only noops and chat messages are shown."""
 
     index: int
     epoch: int
     text: str
     """Empty for a noop."""
     owner: str = ""
-    """The server whose epoch this is. Two candidates may use the same number."""
+    """The server that began this epoch. `epoch` is only its counter, and two candidates may use the same one."""
 
 
 class MessageContent(msgspec.Struct, frozen=True):
-    """A message, without the details in which its retransmissions differ."""
+    """What the player sees of a message. Its retransmissions have equal contents, so only one of them is shown."""
 
     source: str
     target: str
@@ -45,8 +48,9 @@ class MessageInFlight(msgspec.Struct, frozen=True):
     """A message on its way."""
 
     number: int
+    """Counts all messages of the game."""
     slot: int
-    """The lowest number that no other waiting message had; it chooses the key."""
+    """The lowest number that no other waiting message had. It chooses the message's key on the keyboard."""
     selector: str
     """The words that select it in `deliver` and `drop`."""
     content: MessageContent
@@ -61,14 +65,20 @@ class ServerState(msgspec.Struct, frozen=True):
     """The epoch that it has promised."""
     log: tuple[Tile, ...]
     durable: int
+    """The last log index that is on its disk."""
     commit: int
     chat: tuple[str, ...]
+    """The texts that its users see."""
     owner: str = ""
     """The server whose epoch it has promised."""
 
 
 class Note(msgspec.Struct, frozen=True):
-    """Something that a move caused."""
+    """Something that a move caused, such as `Note("on_disk", "s2", "pizza")`.
+
+    `kind` selects the page's sentence. `name` is a server or the client, and `about` is a text, an epoch or another
+    detail.
+    """
 
     kind: str
     name: str = ""
@@ -76,7 +86,13 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Harm(msgspec.Struct, frozen=True):
-    """What a user would see going wrong at the server `name`. The server `other` has the message `text`."""
+    """What a user would see going wrong at the server `name`, with the chat message `text`. It wins the puzzle.
+
+    twice       the server shows the message twice
+    gone        the message had its ✓, but the server coordinates without it
+    histories   the server `other` shows the message where this one shows another, or lacks it
+    halted      the server lacks the confirmed message, and `other` has halted rather than delete it
+    """
 
     kind: Literal["twice", "gone", "histories", "halted"]
     text: str
@@ -90,6 +106,7 @@ class Board(msgspec.Struct, frozen=True):
     servers: tuple[ServerState, ...]
     messages: tuple[MessageInFlight, ...]
     cuts: tuple[tuple[str, str], ...]
+    """The pairs of servers whose link is cut."""
     written: tuple[tuple[str, str], ...]
     """The text and the state of each message of the client: `waiting`, `confirmed` or `failed`."""
     notes: tuple[Note, ...]

@@ -1,4 +1,9 @@
-"""A puzzle in progress: its possible moves, and the board after each."""
+"""A puzzle in progress: its possible moves, and the `Board` that the player sees after each.
+
+In a puzzle, one *rule* of the protocol is switched off (`removed_rules`). A *move* is a line such as `deliver s1 s2
+append` or `crash s3`. The player wins by causing a *harm* that users would see, such as a lost message. The functions
+at the end then replay the game with the rule on, to show what the rule would have prevented.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,11 @@ class MoveError(Exception):
 
 
 class PuzzleGame:
-    """The rule is off only during a move, so games with different rules can take turns in one thread."""
+    """One game. With `lacks_rule=False` the rule stays on, for comparison.
+
+    Removing a rule patches classes for the whole process. So it is removed only during a move, and games with different
+    rules can take turns in one thread.
+    """
 
     def __init__(self, puzzle: Puzzle, *, lacks_rule: bool = True) -> None:
         self._best_log_wins = puzzle.best_log_wins
@@ -42,7 +51,7 @@ class PuzzleGame:
         """The board at the start, and after each move."""
 
     def _play_opening_line(self, line: str) -> None:
-        """A line of the opening is a move, or else a command of the script language."""
+        """Run a line that prepares the board, with the rule on. It is a move, or else a command of protocol scripts."""
         if move := self._possible_moves().get(line):
             move()
         else:
@@ -98,6 +107,10 @@ class PuzzleGame:
             yield selector, message
 
     def _deliver(self, message: WaitingMessage) -> None:
+        """Deliver a message. If a server ignores a PREPARE because it still hears a coordinator, note that.
+
+        Otherwise the player would see the message vanish without any effect.
+        """
         stage = self._stage
         content = message.content
         stage.waiting_messages.remove(message)
@@ -179,7 +192,10 @@ def with_rule(puzzle: Puzzle, played_game: PuzzleGame) -> list[Board]:
 
 
 def is_like_solution(puzzle: Puzzle, played_game: PuzzleGame, boards_with_rule: Sequence[Board]) -> bool:
-    """Whether the rule makes the same difference in a won game as in the solution, which `Puzzle.difference` words."""
+    """Whether the rule changes this won game in the same way as it changes the puzzle's own solution.
+
+    Only then is the text `Puzzle.difference` true of this game.
+    """
     return _difference(played_game, boards_with_rule) == _difference_in_solution(puzzle)
 
 
@@ -198,7 +214,10 @@ def _difference(played_game: PuzzleGame, boards_with_rule: Sequence[Board]) -> l
 
 
 def sequel(puzzle: Puzzle, winning_moves: Sequence[str]) -> list[str]:
-    """Return a whole game with the rule on: the winning moves that stay possible, and then those that let it settle."""
+    """Return the moves of a game that shows how the player's attack ends with the rule on.
+
+    It makes the winning moves that are still possible, and then delivers messages and waits until the servers rest.
+    """
     game = PuzzleGame(puzzle, lacks_rule=False)
     for move in winning_moves:
         if move in game.boards[-1].moves:
@@ -213,7 +232,7 @@ def sequel(puzzle: Puzzle, winning_moves: Sequence[str]) -> list[str]:
 
 
 def _is_at_rest(board: Board) -> bool:
-    """Whether the coordinators show everything that they have, or waiting has just changed nothing."""
+    """Whether the only coordinator has committed its whole log, or the last `wait` has changed nothing."""
     coordinators = [server for server in board.servers if server.role == "coordinator"]
     if len(coordinators) == 1 and coordinators[0].commit >= coordinators[0].log[-1].index:
         return True

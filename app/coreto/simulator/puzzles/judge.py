@@ -1,4 +1,8 @@
-"""Judges a puzzle by what users would see. It knows neither the puzzle nor its rule, so any way to do harm counts."""
+"""Decides whether the player has won a puzzle, by causing a *harm* that users of the chat would see.
+
+It knows neither the puzzle nor the rule that is switched off, so any way to do harm counts. A server's `log` is a list
+of *tiles*, one for each noop or chat message, and its `chat` has the texts that its users see.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,11 @@ def harms(stage: PuzzleStage, states: Sequence[ServerState]) -> Iterator[Harm]:
 
 
 def _lost_confirmations(stage: PuzzleStage, states: Sequence[ServerState]) -> Iterator[Harm]:
-    """Find a message with a ✓ that the winner of a later epoch lacks. An earlier coordinator may lack it."""
+    """Find a message with a ✓ that the coordinator of a later epoch lacks.
+
+    A coordinator of an earlier epoch may lack it without harm: it has been replaced, and has not noticed yet.
+    """
+    # A server halts with this reason if a coordinator tells it to delete a committed entry.
     halted_names = [note.name for note in stage.notes if note.about == "committed_truncated"]
     for text, write in stage.writes.items():
         coordinators_with_text = [
@@ -46,9 +54,13 @@ def _lost_confirmations(stage: PuzzleStage, states: Sequence[ServerState]) -> It
 
 
 def outlook(stage: PuzzleStage, states: Sequence[ServerState], *, best_log_wins: bool) -> Note | None:
-    """Return why a board without harm is no win, if the player needs to be told.
+    """Return a hint for a board without harm, if it cannot lead to a win or only looks like one.
 
-    `best_log_wins`: whether elections and disks work as they should, so that we can tell when a message is safe.
+        safe       every possible winner of an election has all messages
+        erased     the messages are gone, but none had a ✓, so no promise was broken
+        outdated   a coordinator lacks a message with a ✓, but it belongs to an earlier epoch
+
+    `best_log_wins` says that the removed rule affects neither elections nor disks. Only then is "safe" certain.
     """
     if not stage.writes:
         return None

@@ -1,4 +1,9 @@
-"""Reads the built-in puzzles (docs/design/scripts.md), and the code of their rules."""
+"""Reads the built-in puzzles, and finds the lines of `core` that implement the rule that each one switches off.
+
+A puzzle is a protocol script in the folder `builtin` (docs/design/scripts.md). Its comments, of the form `# key:
+English | Português`, hold its texts. Its commands are `stage …`, then the *opening*, which prepares the board, then the
+line `solution`, and then moves that win.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from coreto.simulator.script_player import Words
 
 BUILT_IN = Path(__file__).parent / "builtin"
 PACKAGE = Path(__file__).parents[2]
-"""The packaged program has the sources of `core` too (build/coreto.spec)."""
+"""The folder `coreto`. The packaged program includes the source files of `core` for `code_of` (build/coreto.spec)."""
 SOLUTION = "solution"
 """The line between the opening, which the player does not see, and the solution."""
 
@@ -26,11 +31,11 @@ class Excerpt(msgspec.Struct, frozen=True):
     file: str
     lines: tuple[str, ...]
     marked: int
-    """The position of the line that decides."""
+    """The position in `lines` of the line to highlight."""
 
 
 class Puzzle(msgspec.Struct, frozen=True):
-    """A script with a goal."""
+    """A puzzle as it was read from its file. `Words` are a text in both languages."""
 
     name: str
     lesson: str
@@ -46,16 +51,20 @@ class Puzzle(msgspec.Struct, frozen=True):
     why: Words
     """What the rule does, and why it exists."""
     difference: Words
-    """What happens, with the rule on, at the first move that differs."""
+    """What the rule would have changed in the solution, at the first move at which it matters."""
     caption: Words
     """The rule's code in plain words."""
     removal: str
+    """The name of the rule in `removed_rules.RULES`."""
     best_log_wins: bool
     """Whether the removed rule leaves elections and disks alone (see `judge.outlook`)."""
     code: str
-    """`FILE FUNCTION BEFORE AFTER TEXT`: the line with this text, and so many lines around it."""
+    """Where the rule is implemented, as `FILE FUNCTION BEFORE AFTER TEXT`: the line of that function that contains
+    TEXT, with BEFORE lines above it and AFTER lines below."""
     servers: int
+    """The number of servers."""
     flags: tuple[str, ...]
+    """The options of its `stage` command, such as `retries`."""
     opening: tuple[str, ...]
     solution: tuple[str, ...]
 

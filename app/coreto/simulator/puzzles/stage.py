@@ -1,4 +1,4 @@
-"""The stage of a puzzle: only the messages that matter wait for the player.
+"""The virtual cluster (*stage*) of a puzzle, in which only the messages that matter wait for the player.
 
 Entries, promises, and the client's requests and replies wait until the player delivers or drops them. *Routine*
 messages, such as heartbeats and pre-votes, arrive by themselves. They are lost while another message waits on their
@@ -51,6 +51,7 @@ WAIT_SECONDS_MAX = 8.0
 CALM_SECONDS = 1.2 * DEFAULTS.quorum_timeout
 """If no election can begin, any other time-out of a server expires within this time."""
 _ROUTE = b"player"
+"""Marks the requests that the player makes, so that `answer` can ignore the replies to those of the setup."""
 
 
 class WaitingMessage(msgspec.Struct, eq=False):
@@ -68,12 +69,13 @@ class ClientWrite(msgspec.Struct):
     server: str
     sent_at: float = 0.0
     state: str = "waiting"
+    """`waiting`, `confirmed` or `failed`."""
     confirmed_in: Epoch | None = None
     """The epoch of the coordinator that gave the ✓."""
 
 
 class _LenientCheckers(Checkers):
-    """Without a rule, an invariant breaks some moves before a user could notice, and the game must go on."""
+    """Ignores violations, so that the game goes on: an invariant breaks some moves before a user notices harm."""
 
     def _fail(self, invariant: str, text: str) -> None:
         pass
@@ -97,6 +99,7 @@ class PuzzleStage(Stage):
         self.add_cluster(CLUSTER, names, {name: rank for rank, name in enumerate(names, 1)})
         self.start()
         self.run(2 * DEFAULTS.call_round)
+        # The last server has the highest rank, so it has won the first election.
         self.clients.ask(CLIENT, "login", {"user": CLIENT}, names[-1])
         self.clients.ask(CLIENT, "channel", {"user": CLIENT, "channel": CHANNEL}, names[-1])
         self.run(DEFAULTS.heartbeat)
@@ -109,6 +112,7 @@ class PuzzleStage(Stage):
         if content := self._content_if_it_matters(source, target, message):
             self._hold_for_player(content, arrive)
         elif isinstance(message, AppendRejected):
+            # A rejection always arrives by itself, but the player is told why the entries will come again.
             self.notes.append(Note("mismatch", source, target))
             self._routine_arrivals.append(arrive)
         elif not self._has_waiting_message(source, target):
@@ -141,6 +145,7 @@ class PuzzleStage(Stage):
         return None
 
     def _advances_match_index(self, ack: AppendAccepted, target: Server) -> bool:
+        """Whether this acknowledgement is news to the coordinator, about an entry that is not committed yet."""
         coordinator_state = target.node.replica.coordinator_state if target.node else None
         if coordinator_state is None or coordinator_state.epoch != ack.epoch:
             return False
@@ -150,6 +155,7 @@ class PuzzleStage(Stage):
         return not self.is_cut(source, target) and (target == CLIENT or self.servers[target].is_up)
 
     def _hold_for_player(self, content: MessageContent, arrive: Callable[[], None]) -> None:
+        """Let a message wait, unless it only repeats one that is waiting already."""
         if all(waiting.content != content for waiting in self.waiting_messages):
             self._held_count += 1
             used_slots = {waiting.slot for waiting in self.waiting_messages}
@@ -163,6 +169,7 @@ class PuzzleStage(Stage):
     # The client.
 
     def write(self, server: str) -> None:
+        """Let the client send its next text to this server."""
         text = TEXTS[len(self.writes)]
         self.writes[text] = ClientWrite(server)
         self._send(text, "request")
@@ -252,6 +259,7 @@ class PuzzleStage(Stage):
         ]
 
     def flow(self) -> None:
+        """Deliver everything, also the messages that would wait for the player. `run` uses this to set up the stage."""
         self.run_routine()
         while self.waiting_messages:
             self.waiting_messages.pop(0).arrive()
