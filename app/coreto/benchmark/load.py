@@ -1,17 +1,17 @@
-"""Puts a broker under load with one of three workloads: publishing, fan-out or reading history.
+"""Sends the requests of one run of the benchmark, and measures their rate and latency. `run_job` is the entry point.
 
-Each workload runs in its own process, which receives a `Job` and prints a `Sample`. A result is valid only if every
-acknowledged message is in the log exactly once.
+There are three workloads: publishing, *fan-out* (publishing to many subscribers), and reading the history. `runs`
+starts each in a process of its own, which receives a `Job` and prints a `Sample`. A result is valid only if every
+acknowledged message is in the log exactly once; otherwise it is *void*.
 
-By default the loop is closed: a client sends its next request when one of its requests is answered.
+By default the loop is closed: a client sends its next request when one of its requests is answered. Its *window* is the
+number of requests that it may have outstanding.
 
 With a `rate` the loop is open: requests are sent on a fixed schedule, and latency is measured from the scheduled time.
 The latency then includes the time that a request waits because an earlier reply was slow (Schroeder, Wierman and
 Harchol-Balter, NSDI 2006).
 
 Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monotonic` moves in steps of 15.6 ms.
-
-A *window* is the number of requests that one client may have outstanding.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ SHORTEST_WAIT = 0.001
 SLICE_SECONDS = 0.0001
 """Seconds between two checks for replies just before a scheduled request."""
 CLOSED_SECONDS = 10.0
-"""Maximum wait for the last replies."""
+"""Maximum wait for the outstanding replies, once no more requests are sent."""
 STALLED_SECONDS = 30.0
 """The workload ends after this many seconds without a reply."""
 
@@ -114,10 +114,10 @@ class LoadGenerator:
         self._rate = rate
         self._next_due = 0.0
         """The time of the next request, if there is a `rate`."""
-        """When each outstanding request was sent or due, by its token: the request's number, which the reply
-        repeats."""
         self._stop_requested = threading.Event()
         self._sent_at: dict[bytes, float] = {}
+        """When each outstanding request was sent or due, by its *token*: a frame with the request's number, which comes
+        back with the reply."""
         self._numbers: Iterator[int] = count(1)
 
     def run(self) -> None:
@@ -146,7 +146,7 @@ class LoadGenerator:
     def _connect(self) -> Socket:
         socket = self._context.socket(zmq.DEALER)
         socket.linger = 0
-        socket.sndhwm = socket.rcvhwm = 0
+        socket.sndhwm = socket.rcvhwm = 0  # queues without a limit; the window limits them
         socket.connect(self._address)
         return socket
 
@@ -294,7 +294,7 @@ def medians(rows: Sequence[dict[str, float]]) -> dict[str, float]:
 
 
 CHECKED_PAGE = 500
-"""Rows in one request: the maximum of the protocol."""
+"""Messages in one `history` request of `why_invalid`: the maximum of the protocol."""
 IDS_SHOWN_MAX = 3
 """Maximum message ids in an error message."""
 
@@ -348,6 +348,7 @@ def _first_ids(names: Sequence[str]) -> str:
 SUBSCRIBE_SECONDS = 15.0
 """Maximum wait until every subscription works."""
 PROBE_MS = 50
+"""How long `FanOut.tune_in` waits for a probe at each subscriber."""
 RECEIVED_MAX = 256
 """Maximum messages read from one socket before the next socket gets its turn."""
 FANOUT_SECONDS = 10.0
@@ -390,7 +391,8 @@ class FanOut:
         """
         client.create_channel(self._probes)
         for listener in self._listeners:
-            for topic in (self._channel, self._probes):  # subscriptions take effect in this order
+            # Subscriptions take effect in order, so once a probe arrives, the channel's subscription works too.
+            for topic in (self._channel, self._probes):
                 listener.subscribe(topic)
         silent = set(self._listeners)
         deadline = time.perf_counter() + SUBSCRIBE_SECONDS
@@ -452,6 +454,7 @@ class FanOut:
             self.void = _("the cluster refused requests: {said}", said=answer)
 
     def _on_publication(self, listener: Socket, raw: bytes) -> None:
+        """Check that all subscribers get the same messages in the same order, and time each at its last subscriber."""
         position = self._received_counts[listener]
         self._received_counts[listener] = position + 1
         if position == len(self._stream):
@@ -533,7 +536,7 @@ class _Run:
 
     def measure(self) -> Sample:
         with Client(self._job.broker, context=self._context) as client:
-            client.is_command_line = True
+            client.is_command_line = True  # errors then advise flags such as --host
             if self._job.checked:
                 client.login(self._user)
                 client.create_channel(self._channel)
@@ -555,6 +558,7 @@ class _Run:
         return Sample(values, self._reply_error(load) or self._why_invalid(client, load.answered))
 
     def _read(self, client: Client) -> Sample:
+        """Fill a channel, and then measure how fast one page from its middle can be read again and again."""
         job = self._job
         bodies = publications(self._user, self._channel, job.size)
         fill = LoadGenerator(self._context, job.broker, bodies, window=FILL_WINDOW, total=job.messages)

@@ -2,7 +2,10 @@
 
 A benchmark measures one kind of *work*, such as publishing. A *case* is one combination of its parameters, such as 8
 clients with a *window* of 64 outstanding requests each. The order is random so that a slow minute of the computer does
-not spoil just one case.
+not spoil just one case. A run whose result is invalid is *void*, and its field `void` says why.
+
+After `measure` and its helpers, the file has four parts: starting a cluster, recording how busy the computer was, the
+measurements that need a cluster of their own (startup, memory, failover), and the output as JSON, CSV or SVG.
 """
 
 from __future__ import annotations
@@ -49,7 +52,7 @@ from coreto.views.picture.svg import LARGE, SMALL, Line, Rectangle, Shape, Sheet
 Work = Literal["publish", "fanout", "history", "failover", "startup", "memory"]
 WORKS: tuple[Work, ...] = get_args(Work)
 OWN_ONLY: frozenset[Work] = frozenset({"failover", "startup", "memory"})
-"""Measurements that need a cluster of their own."""
+"""The kinds of work that cannot use a running cluster: they must start, kill or inspect its processes."""
 JOB_SECONDS = 600.0
 """Maximum seconds that a workload may take in addition to its measured time."""
 
@@ -115,6 +118,7 @@ def measure(benchmark: Benchmark, progress: Callable[[int, int, str], None]) -> 
     """
     cases = list(_cases(benchmark))
     runs: dict[int, list[Run]] = {index: [] for index in range(len(cases))}
+    # Each pass runs every case once, in a new random order.
     order = [index for _run in range(benchmark.runs) for index in random.sample(range(len(cases)), len(cases))]
     with _target(benchmark) as target:
         for done, index in enumerate(order):
@@ -180,9 +184,9 @@ def _run(benchmark: Benchmark, case: Case, target: Target | None) -> Run:
     watch = MachineWatch(folder)
     try:
         sample = _sample(benchmark, case, target)
-    except TimedOutError:  # a `TimeoutError` too, but it ends the benchmark
+    except TimedOutError:  # a load generator or the cluster hangs: end the benchmark
         raise
-    except TimeoutError as error:
+    except TimeoutError as error:  # any other timeout, as of a failover, only makes this run void
         sample = Sample({}, str(error))
     return Run(sample.values, watch.state(), sample.void)
 
@@ -243,7 +247,8 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     folder: Path | None = None
     """The folder for the cluster's files, or None for the system's temporary folder."""
     log: str = ""
-    """The value of `--log`, or an empty string if the servers store the log themselves."""
+    """The value of `--log`, which puts the log into a NATS stream, or an empty string if the servers store it
+    themselves."""
 
 
 class Target(msgspec.Struct, frozen=True):
@@ -254,7 +259,8 @@ class Target(msgspec.Struct, frozen=True):
     folder: Path
     """A folder on the disk to measure."""
     control: Path | None = None
-    """The control file, or None for a cluster that the benchmark did not start."""
+    """The file that says how to reach the cluster's control endpoint, or None if the benchmark did not start the
+    cluster."""
     pid: int = 0
     ready_seconds: float = 0.0
     """Seconds until the cluster accepted the first login."""
@@ -304,7 +310,7 @@ def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
 
 PROBE_BYTES = 4096
 PROBE_COUNT = 30
-"""Number of syncs in one probe."""
+"""Number of syncs with which `sync_probe` measures the disk."""
 PROBE_NAME = "sync-probe"
 
 _STAT = Path("/proc/stat")
@@ -313,7 +319,7 @@ _IO_WAIT = 4
 _STEAL = 7
 """Positions of these times in /proc/stat; see proc(5)."""
 _TIMES = 8
-"""Number of CPU times to add up. They already include the times of guests."""
+"""Number of CPU times to add up. The further ones, for guest systems, are already included in these."""
 
 
 class MachineState(msgspec.Struct, frozen=True):
@@ -330,7 +336,10 @@ class MachineState(msgspec.Struct, frozen=True):
 
 
 class MachineWatch:
-    """Monitors the computer until `state` is called."""
+    """Measures the disk before a run, and the use of the processors from then until `state` is called.
+
+    These values are saved with each result, so that a reader can tell a slow cluster from a busy computer.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._sync = sync_probe(folder)

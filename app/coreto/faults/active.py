@@ -1,4 +1,7 @@
-"""The active faults of a running cluster, and the state of its roles."""
+"""Which injected faults are in force in a running cluster, and which of its roles run.
+
+The launcher reports a `FaultsInForce` at its control endpoint, and `describe_active_faults` turns that into text.
+"""
 
 from __future__ import annotations
 
@@ -38,11 +41,12 @@ class FaultsInForce(msgspec.Struct, frozen=True):
     """The roles that the launcher runs itself, unlike joined servers."""
     server_names: tuple[str, ...] = ()
     resting: tuple[str, ...] = ()
-    """The servers that were stopped because they have lost their vote."""
+    """The launcher's own servers that do not run, because their votes went to servers on other machines."""
     stops: tuple[Halted | RoleEnded, ...] = ()
     """Why each role has stopped by itself, until it runs again."""
     lagging: dict[str, int] = {}
-    """The roles that have not confirmed a command yet, each with the latest mark that it has confirmed."""
+    """The roles that have not yet confirmed the latest command. The launcher follows its commands with a numbered
+    *mark*, which a role confirms when it gets that far. The value is the number of the role's last confirmed mark."""
 
 
 BY_CODE: dict[str, type[Fault]] = {fault.code(): fault for fault in (*ROLE_FAULTS, *LINK_FAULTS)}
@@ -62,6 +66,7 @@ def describe_active_faults(faults: FaultsInForce) -> list[tuple[str, str]]:
             descriptions.append((role.name, _("has not confirmed the latest command yet")))
     for index, fault in enumerate(faults.links):
         reverse_fault = msgspec.structs.replace(fault, source=fault.target, target=fault.source)
+        # A fault that is equal in both directions gets one line, at the first of the two.
         if reverse_fault not in faults.links[:index]:
             arrow = "↔" if reverse_fault in faults.links else "→"
             descriptions.append((f"{fault.source} {arrow} {fault.target}", _describe(fault)))

@@ -1,7 +1,8 @@
-"""The base class of all faults.
+"""The base class of all faults that users can inject, such as `/kill s3` or `/drop s1 s2 30%`.
 
 The prompt creates a fault from a command, the control endpoint sends it to the cluster, and the cluster sends it to the
-affected roles. Everything specific to a fault is in its class.
+affected roles. The journal records its start and its end as a `FaultChanged` event. Everything specific to a fault is
+in its class: its command, its help, and the sentences that describe those events.
 """
 
 from __future__ import annotations
@@ -32,20 +33,23 @@ class Fault(msgspec.Struct, frozen=True):
     choices: ClassVar[tuple[str, ...]] = ()
     """The allowed values of the argument. If there are none, any value is allowed."""
     second_example: ClassVar[str] = ""
+    """A further example, if the command has a second form."""
 
     injected_reply: ClassVar[str] = ""
     """The text that the prompt shows after the fault is injected. If it is empty, the prompt shows the active
     faults."""
     start_sentence: ClassVar[str] = ""
-    """The sentence that describes the start of the fault."""
+    """The sentence that describes the start of the fault. `format_sentence` lists the placeholders of all sentences."""
     end_sentence: ClassVar[str] = ""
     """The sentence that describes the end of the fault, or an empty string if the fault ends by itself."""
     active_description: ClassVar[str] = ""
     """The description of the effect while the fault is active."""
     variants: ClassVar[dict[str, str]] = {}
-    """Maps a sentence to the one that replaces it if the event has a `kind`."""
+    """Maps a sentence to the one that replaces it if the event has a `kind`, which names a variant of the fault. After
+    `/kill s3 --at after-persist`, for example, the kind is `after-persist`, and "was killed" becomes "will be killed
+    {when}"."""
     moment_phrases: ClassVar[dict[str, str]] = {}
-    """Maps each `kind` to the words for the placeholder {when}."""
+    """Maps each `kind` to the words for the placeholder {when}, such as "before its next write is stored"."""
     undo_command: ClassVar[str] = ""
     """The command that ends the fault, or an empty string if the fault ends by itself."""
     affects: ClassVar[Literal["life", "disk", "clock", "messages"]] = "life"

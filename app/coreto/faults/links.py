@@ -1,5 +1,8 @@
 """Faults that affect the messages between two roles, and their syntax at the prompt.
 
+A *link* is one direction between two roles, so a command for both directions gives two faults. For each message, a role
+asks its `FaultTable` what the faults do to it, and gets a `Delivery`. The arguments of the commands look like this:
+
 s1 | s2,s3           drop all messages between s1 and the two others, in both directions
 s1 -> s2             drop all messages from s1 to s2
 s1 s2 200ms±50       delay the messages between s1 and s2
@@ -36,7 +39,7 @@ class Delivery(msgspec.Struct, frozen=True):
     delays: tuple[float, ...] = (0.0,)
     """The delay of each copy of the message, in seconds. If there are no copies, the message is lost."""
     overtaken: bool = False
-    """Whether the message waits until the next one has been sent."""
+    """Whether the message is held back until the next one has been sent, so that the two arrive out of order."""
 
 
 DELIVERED_AT_ONCE = Delivery()
@@ -213,6 +216,7 @@ class Heal(Fault, ControlRequest, frozen=True, tag="heal"):
     """End every fault between roles, or only those on the given links."""
 
     ways: tuple[tuple[str, str], ...] = ()
+    """The links to heal, as (source, target). If it is empty, all are healed."""
 
     help = N_("end all network faults, or those between two roles")
     example = "/heal"
@@ -238,7 +242,8 @@ class FaultTable:
     def __init__(self) -> None:
         self._by_link: dict[tuple[str, str], tuple[LinkFault, ...]] = {}
         self.was_used = False
-        """Whether there was ever a fault."""
+        """Whether there was ever a fault. If so, delayed messages may still be waiting, even after the fault has
+        ended."""
 
     def replace_all(self, faults: tuple[LinkFault, ...]) -> None:
         """Replace all active faults with the given ones."""
@@ -289,6 +294,7 @@ def _parse_links_and_amount(text: str, default: str = "") -> tuple[Links, str, s
     amounts = tokens[3:] if ARROW in tokens else tokens[2:]
     if not amounts and default:
         amounts = [default]
+    # The arrow belongs at position 1, between the two names.
     is_arrow_misplaced = ARROW in tokens[::2]
     if len(names) < 2 or len(amounts) != 1 or is_arrow_misplaced:
         raise UnreadableError(_("Give two names and a value: s1 s2 for both directions, or s1 -> s2 for one."))

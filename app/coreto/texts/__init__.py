@@ -1,4 +1,9 @@
-"""The messages for users, in Portuguese and English. The English ones are in the source code."""
+"""Text for users: its translation, and the reading of text that users write.
+
+The English messages are in the source code, and the Portuguese ones in `locale/pt/LC_MESSAGES/coreto.po`. `_("…")`
+translates at once. `N_("…")` only marks a message, and a `Sentence` carries one with its values, for translation later.
+`user_text`, `quantities` and the `toml_…` modules read what people type or save.
+"""
 
 from typing import TYPE_CHECKING
 

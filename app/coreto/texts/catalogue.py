@@ -1,4 +1,8 @@
-"""The messages of one language, and the choice of the language: for the whole process, or for one thread or task."""
+"""Translates messages with `_`, and chooses the language into which it translates.
+
+A *catalogue* is gettext's table from English messages to those of one language. `activate` chooses the language of the
+whole process, and `speaking` overrides it for one thread or task.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ def activate(lang: str) -> None:
 
 
 def activate_unless_chosen(lang: str) -> None:
-    """Like `activate`, unless the program has called that already."""
+    """Like `activate`, unless the program has called that already. So importing the client library keeps its choice."""
     if _active is _DEFAULT:
         activate(lang)
 
@@ -85,5 +89,6 @@ def _load(lang: str) -> gettext.NullTranslations:
 
 _catalogue = cache(Catalogue)
 _DEFAULT = Catalogue("en")
+"""`_active` is this very object until `activate` is first called."""
 _active = _DEFAULT
 _catalogue_of_context: ContextVar[Catalogue | None] = ContextVar("reader", default=None)

@@ -1,6 +1,8 @@
 """The English sentence for each error code of the protocol, and for each reason why a role halts.
 
-Each sentence says what is wrong and how to fix it.
+Other code refers to a sentence by its key here, which it calls a `rule` or a `code`. `Sentence` and
+`Catalogue.sentence` translate it, and fill in its placeholders. Each error says what is wrong and how to fix it. A few
+entries are no errors, but notices in the chat or parts of other sentences.
 """
 
 from coreto.texts.marker import N_

@@ -1,7 +1,8 @@
-"""Keeps an error from advising a flag that the running command does not have.
+"""Keeps an error message from advising a flag that the running command does not have.
 
-The client library serves many commands: `coreto admin` has --join, and `coreto chat` has not. So the library offers
-several wordings, and the first one that the user can follow is shown.
+The client library serves many commands: `coreto admin` has --join, and `coreto chat` has not. So the library passes
+several wordings of an error to `usable_advice`, which returns the first one that the user can follow. The command line
+declares the running command's flags with `offering`.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ _QUOTED_COMMAND = re.compile(r"`[^`]*`")
 _FLAG = re.compile(r"(?<![\w-])--[a-z][a-z-]*")
 
 _offered_flags: Collection[str] | None = None
-"""None in a program other than Coreto's own."""
+"""The flags of the running command. None if the library is used by another program; the first wording is then used."""
 
 
 @contextmanager
@@ -29,7 +30,7 @@ def offering(flags: Collection[str]) -> Iterator[None]:
 
 
 def advised_flags(sentence: str) -> list[str]:
-    """Return the flags that a sentence names outside of a quoted command."""
+    """Return the flags that a sentence names. Those in backticks do not count: they belong to the command there."""
     return _FLAG.findall(_QUOTED_COMMAND.sub("", sentence))
 
 

@@ -1,4 +1,7 @@
-"""Marks messages for translation. They are translated later, where they are used."""
+"""`N_` marks a message for translation, so that `scripts/messages` finds it, but does not translate it.
+
+Use it for constants, which are created before the language is chosen. Pass the message to `_` when it is shown.
+"""
 
 
 def N_(message: str) -> str:

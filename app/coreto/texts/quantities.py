@@ -1,4 +1,4 @@
-"""Parses and formats human-readable quantities: durations, percentages and clock drift."""
+"""Parses and formats quantities as people write them: durations (`200ms`), percentages and clock drift (`+300ppm`)."""
 
 from __future__ import annotations
 
@@ -25,8 +25,10 @@ class UnreadableError(ValueError):
 
 
 def read_delay(text: str) -> tuple[float, float]:
-    """Parse a delay such as `200ms±50`; return the delay and its spread in seconds. A spread without a unit has the
-    unit of the delay."""
+    """Parse a delay such as `200ms±50`; return the delay and its spread (the part after ±) in seconds.
+
+    A spread without a unit has the unit of the delay.
+    """
     delay_text, *spread_texts = _SPREAD.split(text)
     match = _DURATION.fullmatch(delay_text)
     if match and len(spread_texts) < 2:

@@ -121,7 +121,7 @@ def key_as_text(key: Key) -> str:
 
 
 def _with_full_stop(description: str) -> str:
-    """End the text with a full stop, unless it ends with TOML that the reader might copy."""
+    """End the text with a full stop, unless it has one already, or contains TOML that the reader might copy."""
     return (
         description
         if description.endswith(("?", ".", "'")) or re.search(r'[\w"] = ', description)

@@ -1,5 +1,8 @@
 """Checks the values of a TOML file against a type, and reports the key of each error.
 
+`msgspec.convert` would stop at the first error, and describe it in English for programmers. This module finds all of
+them, in the reader's language, and suggests the right key for a misspelt one. `toml_file` calls it before converting.
+
 It understands `msgspec.Struct`, `str`, `int`, `float`, `bool`, `Any`, `Literal`, `dict`, `list`, `tuple`, unions, and
 `Annotated` with `ge`, `le`, `min_length` and `max_length` of `msgspec.Meta`. An unknown key is always an error.
 """
@@ -37,6 +40,7 @@ NUMBER_MAX = 2**63
 
 
 def differences(value: object, expected_type: TypeHint, key: Key = ()) -> Iterator[Difference]:
+    """Yield each way in which `value` does not fit the type. `key` is the path of `value` in the file."""
     origin: TypeHint = typing.get_origin(expected_type)
     arguments = typing.get_args(expected_type)
     if expected_type is Any:
@@ -91,6 +95,7 @@ def _table_differences(value: dict[str, object], expected_type: TypeHint, key: K
             misspelt_keys.add(closest(name, list(fields)))
             yield (*key, name), _("there is no such key: {near}", near=suggestion_for(name, list(fields)))
     for name, field in fields.items():
+        # A required key that was only misspelt has its error already.
         if field.required and name not in value and name not in misspelt_keys:
             yield (*key, name), _("this key is missing")
 
@@ -107,6 +112,7 @@ def _item_differences(value: list[object], expected_type: TypeHint, key: Key) ->
 
 
 def _union_differences(value: object, choices: Sequence[TypeHint], key: Key) -> Iterator[Difference]:
+    """Yield the errors for the choice that fits best: of those with the value's TOML type, the one with the fewest."""
     differences_by_choice = [
         list(differences(value, choice, key)) for choice in choices if _is_a(value, _toml_type(choice))
     ]

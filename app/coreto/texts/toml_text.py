@@ -1,7 +1,10 @@
-"""The text of a TOML file that a person wrote: repairs it, limits it, parses it and explains its syntax errors.
+"""Parses the text of a TOML file that a person wrote, and explains its syntax errors. `toml_file` is its caller.
 
-`tomllib` does the parsing. The tokens here serve what it does not offer: repairs that leave strings alone, limits that
-are checked before it spends time and memory, and the line of each key.
+`tomllib` does the parsing. This module also splits the text into tokens, for three things that `tomllib` lacks:
+
+- Repairs of copied text, such as curly quotes and long dashes, which must leave the contents of strings alone.
+- Limits that are checked before `tomllib` spends time and memory on a harmful file.
+- The line of each key, so that an error about a value can name it.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ Key = tuple[str | int, ...]
 """The path to a value: names of keys, and positions in lists from 0."""
 
 _END = r"(?=[ \t]*(?:[,\]}\#=]|$))"
+"""What may follow a value or a key. A curly quote closes a string only there, so `“a ”b” c”` is one string."""
 _TOKEN = re.compile(
     rf"""
       (?P<skipped> [ \t]+ | \#.* )
@@ -40,10 +44,22 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.MULTILINE,
 )
+"""One token. The name of the group that matches is its kind:
+
+    skipped                 spaces, or a comment
+    fence                   a line such as ```toml, copied from a page with the text
+    string                  a TOML string, even one that is not closed
+    long, double, single    a string in curly quotes: triple, double or single ones
+    unclosed                a curly quote that nothing closes, with the rest of its line
+    word                    a key without quotes, or a value such as 15 or true
+    mark                    any other character: punctuation, or the end of a line
+"""
 _HYPHENS = dict.fromkeys((*range(0x2010, 0x2015), 0x2212), "-")
+"""A table for `str.translate`, from typographic dashes and the minus sign to the plain hyphen."""
 _WINDOWS_PATH = re.compile(r'"([A-Za-z]:\\[^\\"][^"]*)"')
 _ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)")
 _ENTRY = re.compile(r"\s*([^\s=#\[\]{}\"']+)\s*=\s*(.*?)\s*(?: #.*)?$")
+"""A line `key = value`, perhaps with a comment."""
 _SHOWN_LINE_MAX = 400
 """Longer lines get no suggestion."""
 
@@ -79,6 +95,7 @@ def parse(text: str) -> dict[str, Any]:
 def lines_of_keys(text: str) -> dict[Key, int]:
     """Return the line of each table, key and list item of valid TOML."""
     key_lines: dict[Key, int] = {}
+    # How many tables each list of tables, such as [[steps]], has so far.
     lengths: dict[Key, int] = {}
     table: Key = ()
     tokens = _one_token_per_value(_tokens(text))
@@ -132,7 +149,7 @@ def _check_limits(text: str) -> None:
             raise TomlSyntaxError(_("brackets are nested too deeply: the limit is {limit}", limit=DEPTH_MAX), line)
         if kind == "word" and len(token) > WORD_MAX:
             raise TomlSyntaxError(_("a number or a key has more than {limit} characters", limit=WORD_MAX), line)
-        # "C:\temp" is valid TOML, with a tab in it.
+        # `tomllib` would accept "C:\temp", but read its \t as a tab.
         if kind == "string" and (path := _WINDOWS_PATH.fullmatch(token)):
             reason = _("write the path in single quotes: '{path}'", path=excerpt(path[1], _SHOWN_LINE_MAX))
             raise TomlSyntaxError(reason, line, _key_in(text.split("\n")[line - 1]))
@@ -148,6 +165,7 @@ def _explain_syntax_error(text: str, message: str) -> TomlSyntaxError:
     if text.lstrip().lower().startswith(("<!doctype", "<html")):
         return TomlSyntaxError(_("this is a web page: copy the text that it shows into a plain text file"), 1)
     token = _first_unclosed(text)
+    # `tomllib` notices a missing quote or bracket only further on. Report the place at which it was opened.
     if token and (token.line <= line_number or "Expected \"'" in message):
         reason = _("the quotes are not closed") if token.kind != "mark" else _("the bracket is not closed")
         return TomlSyntaxError(reason, token.line, _key_in(lines[token.line - 1]))
@@ -180,6 +198,7 @@ def _first_unclosed(text: str) -> _Token | None:
 
 
 def _cause(message: str, rest: str) -> str:
+    """Return advice for a known `message` of `tomllib`, or an empty string. `rest` is the line from the error on."""
     if message.startswith(("Cannot ", "Duplicate ")):
         return _("this key or table appears twice: keep one")
     if message.startswith(("Unescaped", "Invalid hex", "Escaped character")):
@@ -194,6 +213,7 @@ def _cause(message: str, rest: str) -> str:
 
 
 def _suggestion(line: str, message: str) -> str:
+    """Guess from the wrong line itself what its author meant. Return advice, or an empty string."""
     if len(line) > _SHOWN_LINE_MAX:
         return ""
     if line.lstrip().startswith((";", "//")):
@@ -202,12 +222,14 @@ def _suggestion(line: str, message: str) -> str:
         return _better_entry(entry[1], entry[2])
     if message.startswith("Invalid value"):
         return _("separate the items with commas, and write each text in quotes")
+    # The forms of other formats and of flags: `servers: 3`, `servers 3` and `--servers 3`.
     if pair := re.fullmatch(r"\s*-*([A-Za-z][\w-]*)(?::\s+|:(?=\d)|\s+(?=\S+\s*$))(\S.*?)\s*", line):
         return _("write it this way: {line}", line=excerpt(f"{pair[1]} = {_as_value(pair[2])}", _SHOWN_LINE_MAX))
     return _("write a key, = and a value, or begin the line with # if it is a comment") if line.strip() else ""
 
 
 def _better_entry(key: str, value: str) -> str:
+    """Return advice for a line `key = value` that is not valid, if possible with the corrected line."""
     if not value or value.startswith("#"):
         return _("the value is missing")
     if value.startswith("[") and not _is_value(value):
@@ -226,7 +248,9 @@ def _better_entry(key: str, value: str) -> str:
 def _as_value(typed_value: str) -> str:
     """Return what a person probably meant by a value, as TOML."""
     plain = typed_value.rstrip(",;")
-    number = re.sub(r"^(-?\d+),(\d{1,2}|\d{4,})$", r"\1.\2", plain)  # 1,000 might be one, or a thousand
+    # A decimal comma becomes a point, but not before three digits: 1,000 might be one, or a thousand.
+    number = re.sub(r"^(-?\d+),(\d{1,2}|\d{4,})$", r"\1.\2", plain)
+    # Try the value as typed, and then corrections of `3,`, `True`, `1,5`, `.5` and `007`. The rest becomes a string.
     for value in (typed_value, plain, plain.lower(), number, re.sub(r"^\.", "0.", plain), plain.lstrip("0")):
         if _is_value(value):
             return value
@@ -276,6 +300,10 @@ def _read_key(first: _Token, tokens: Iterator[_Token]) -> Key:
 
 
 def _read_table_header(tokens: Iterator[_Token], line: int, key_lines: dict[Key, int], lengths: dict[Key, int]) -> Key:
+    """Read `[name]` or `[[name]]` after its first bracket. Return the table's key, such as ("steps", 1).
+
+    The name of a list of tables stands for its latest table, whose position comes from `lengths`.
+    """
     first = next(tokens)
     is_list = first.text == "["
     name = _read_key(next(tokens) if is_list else first, tokens)

@@ -26,12 +26,14 @@ CURLY_CLOSING = tuple("”“")
 _DASHES = r"\u2010-\u2015\u2212"
 """Dashes that editors insert instead of one or two hyphens."""
 _FLAG = re.compile(rf"(?<!\S)[-{_DASHES}]+(?=(\d|\w(?!\w))?)(?=\w)")
-"""Dashes in front of a word; the group matches if they stand for one hyphen: before a number or a single letter."""
+"""The dashes in front of a word. Group 1 matches before a digit or a single letter, where they stand for one hyphen."""
 _SPACES = (0xA0, 0x202F, 0x205F, 0x3000, *range(0x2000, 0x200B))
 _PLAIN_CHARACTERS = {**dict.fromkeys(map(ord, HIDDEN)), **dict.fromkeys(_SPACES, " ")}
 _HOME = re.compile(r"(?:~|\$HOME|\$\{HOME\}|%USERPROFILE%)(?=[/\\]|$)", re.IGNORECASE)
 _FENCE = re.compile(r"(?:`{3,}|~{3,}) ?[\w-]*")
+"""A line such as ``` or ```sh, which encloses code in Markdown."""
 _PROMPT_SIGN = re.compile(r"(?:\w[\w .-]{0,63}(?<![ -]))?> +")
+"""Coreto's prompt at the start of a line: `> ` or `ana> `."""
 _DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"%PDF-", b"\xd0\xcf\x11\xe0")
 """The first bytes of RTF (the default of TextEdit), of DOCX and ODT, of PDF, and of DOC."""
 EXCERPT_MAX = 60
@@ -62,7 +64,7 @@ def read_file(path: Path, bytes_max: int, fallback_encoding: str = "") -> str:
     if len(raw) > bytes_max:
         raise UnreadableError(_("the file has more than {limit} bytes", limit=bytes_max))
     encoding = encoding_of(raw)
-    # A file with one damaged byte among its UTF-8 letters is not in another encoding.
+    # Use the fallback only if the file has no valid UTF-8 beyond ASCII. Otherwise it is UTF-8 with a damaged byte.
     uses_fallback = fallback_encoding and encoding == "utf-8" and raw.decode("utf-8", "ignore").isascii()
     try:
         text = raw.decode(fallback_encoding if uses_fallback else encoding)
@@ -92,6 +94,7 @@ def encoding_of(first_bytes: bytes) -> str:
         return "utf-32"
     if first_bytes.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return "utf-16"
+    # UTF-16 without a byte order mark: one of the two bytes of an ASCII letter is zero.
     if b"\0" in first_bytes[:2]:
         return "utf-16-be" if first_bytes.startswith(b"\0") else "utf-16-le"
     return "utf-8"
@@ -147,11 +150,13 @@ def join_surrogates(line: str) -> str:
 
 
 def script_lines(lines: Iterable[str]) -> Iterator[str]:
-    """Yield the lines of a script that were meant to be typed.
+    """Yield the lines of a file of prompt commands that were meant to be typed, without comments and empty lines.
 
-    A script that begins with a code fence was copied from a page: its fences are left out. One that begins with the
-    prompt's `> ` or `ana> ` is a copied session: the sign is removed, and a line with neither a sign nor a slash is
-    the session's output.
+    The file may have been copied from somewhere:
+
+    - If it begins with a code fence, it comes from a page, and its fences are left out.
+    - If it begins with the prompt's sign, as in `> hello` or `ana> /kill s3`, it comes from a terminal. The signs are
+      removed, and a line with neither a sign nor a leading slash is skipped as the program's output.
     """
     is_fenced = False
     is_session: bool | None = None
