@@ -12,7 +12,8 @@ Read the modules in this order:
    wait for, and `adversary` injects them. `brief_runs` and `long_runs` have hand-made plans of this kind.
 5. `search`: tries many seeds, and `shrinking` shortens a schedule that fails.
 6. `causes` selects the steps of a failure, and `repetition` the round that a stuck run repeats, by the lines that
-   `line_tracing` records. `counterexample` and `drawing` explain them.
+   `line_tracing` records. `counterexample` puts them into words, and `drawing` draws those that `abridging` keeps.
+   `story` adds a summary: what happened to the lost chat message, or how a wrong election was won.
 
 `solution` loads her file, with `imports`, `chance`, `caches`, `rewrites`, `shared_state` and `debugging`. The command
 runs all this in child processes: `worker_pool` shares out the seeds, and each `worker` keeps to the `limits`.

@@ -1,4 +1,9 @@
-"""Chooses the steps of a long counterexample that the terminal draws. The page and `--json` have the others too."""
+"""Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
+
+`causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
+*story*, the summary that `story` makes of it, this keeps the steps that the story mentions. Otherwise it leaves out
+what only repeats earlier steps.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +14,17 @@ from coreto.exercises.counterexample import ToldEvent, ToldStep
 from coreto.exercises.trace import FAULT_KINDS, StepKind
 
 CAUSES_MAX = 2
-"""How many messages are followed backwards from a decisive step: the one that it receives, and the one before."""
+"""How many messages are followed backwards from an important step: the one that it receives, and the one that caused
+that message."""
 LAST_STEPS = 12
 """A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
 
 
 def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[ToldStep]:
-    """Keep the marked steps and the faults; then the story with its causes, or else each different round."""
+    """Return the steps to draw.
+
+    The judge's evidence, the faults, and the sample of a loop (the steps with `repetitions`) are always kept.
+    """
     if len(steps) <= SHORT_STEPS:
         return list(steps)
     by_number = {step.number: step for step in steps}
@@ -27,6 +36,8 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
     else:
         others = _without_repeated_rounds(steps, by_number)
         if len(others) > WHOLE_STEPS_MAX:
+            # Still too long. Keep what explains the end: the messages behind the evidence, the last change of each
+            # variable, and the last steps.
             last_changes = {(step.node, name): step for step in others for name in step.changes}
             kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
             others = [*last_changes.values(), *others[-LAST_STEPS:]]
@@ -35,6 +46,7 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
 
 
 def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[int]:
+    """Return the numbers of the steps whose messages led to these steps, up to `CAUSES_MAX` messages back."""
     found: set[int] = set()
     for _depth in range(CAUSES_MAX):
         numbers = [sender.number for number in numbers if (sender := _sender(by_number[number], by_number))]
@@ -50,7 +62,8 @@ def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, 
     """Leave out each round that passes only lines that earlier rounds have passed in the same way.
 
     Here a round is a timer or a request, with all the messages that follow from it. Two elections that differ only in
-    their epoch and their winner are identical rounds. Each fault begins anew, since the same lines may then do harm.
+    their epoch and their winner are identical rounds. After a fault, all rounds count as new again, since
+    the same lines may then do harm.
     """
     rounds: dict[int, list[ToldStep]] = {}
     first_steps: dict[int, int] = {}

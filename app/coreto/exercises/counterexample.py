@@ -1,4 +1,12 @@
-"""Tells a failed run as a short list of steps. The terminal, the page and `--json` all show this list."""
+"""Puts a failed run of an exercise (a *counterexample*) into words. The terminal, the page and `--json` all show these.
+
+`causes` has chosen the steps that lead to the failure. `tell` numbers them, and turns each into a `ToldStep`: its
+sentences, in the learner's language. `notes` returns the sentences below the diagram.
+
+The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
+judge's goal in time. Such a run, or one whose traffic keeps growing (a *flood*), often ends in a *loop* that repeats
+the same steps. Only one *round* of the loop is told (see `repetition`).
+"""
 
 from __future__ import annotations
 
@@ -57,11 +65,11 @@ VALUE_CHARACTERS_MAX = 300
 ACTIONS_MAX = 20
 """Maximum reports, and maximum other actions, that are listed for one step. Further ones are counted."""
 TIMERS_MAX = 8
-"""Maximum timers that are named of a stuck node."""
+"""Maximum timers that are listed for a node that is stuck."""
 STEPS_MAX = 200
-"""Of a longer counterexample, only the beginning, the end, the faults and the marked steps are told."""
+"""With more steps than this, the ordinary ones in the middle are left out; see `tell`."""
 _STARTING = NodeState(True, {}, {}, [])
-"""All nodes start at time 0, but their handlers run one after the other."""
+"""The state shown for a node whose `on_start` has not run yet. All nodes start at time 0, but one after the other."""
 
 
 class ToldNode(msgspec.Struct, frozen=True):
@@ -92,12 +100,14 @@ class ToldStep(msgspec.Struct, frozen=True):
     is_evidence: bool
     """Whether the failure's sentence or one of the `notes` is about this step."""
     nodes: list[ToldNode]
+    """The state of every node after this step."""
     repetitions: int = 0
     """In the round of a loop: how often this node passes these lines until the run ends. Otherwise 0."""
     lines: list[int] = []
     """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
     path: str = ""
-    """Those two as a sentence, for the steps of a round, and the marked steps of a missed goal."""
+    """`lines` and `repetitions` as a sentence. Only the steps of a round, and the evidence of a missed goal, have
+    it."""
 
 
 class ToldEvent(NamedTuple):
@@ -172,7 +182,10 @@ def timer_sentences(run: Run) -> Iterator[str]:
 
 
 def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
-    """Describe the relevant steps of an inspected run that has failed. However many they are, those of `story` stay."""
+    """Describe the steps that lead to the failure of an inspected run.
+
+    Beyond `STEPS_MAX`, the middle keeps only the faults, the evidence, the round of a loop, and the steps of `story`.
+    """
     assert run.failure is not None
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
@@ -222,7 +235,7 @@ def _numbers(run: Run) -> dict[Step, int]:
 
 
 def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
-    """Return what only the whole run can say about a step."""
+    """Return remarks on steps that need knowledge of other steps, such as "the client repeats it"."""
     assert run.failure is not None
     remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
     texts = set()
@@ -233,7 +246,7 @@ def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
             texts.add(text)
     remarks |= _remarks_on_duplicates(run)
     remarks |= _remarks_on_disks(run)
-    if run.failure.is_late:  # any other failure may end the run before a restart
+    if run.failure.is_late:  # any other failure ends the run at once, perhaps before a planned restart
         last_steps = {step.node: step for step in run.steps}
         remarks |= {step: _("it stays down") for step in last_steps.values() if step.kind is StepKind.CRASH}
     return remarks
@@ -322,6 +335,7 @@ def _interruption_sentences(run: Run) -> Iterator[str]:
 def _told_node(state: NodeState) -> ToldNode:
     variables = {name: _short(text) for name, text in state.variables.items()}
     disk = {name: _short(text) for name, text in state.disk.items()}
+    # Show a timer's name without the quotes that it has as a string.
     timers = [json.loads(name) if name.startswith('"') and name.endswith('"') else name for name in state.timers]
     return ToldNode(state.is_up, variables, disk, sorted(timers))
 
@@ -377,7 +391,8 @@ def _link_sentence(fault: LinkFault) -> str:
 
 def _action_sentences(step: Step) -> Iterator[str]:
     """Describe the actions in their order, and count those for which there is no room."""
-    room = {True: ACTIONS_MAX, False: ACTIONS_MAX}  # the failure may be about a report, so reports have their own
+    # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
+    room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
     skipped_count = 0
     for actions in _action_groups(step.actions):
         is_report = isinstance(actions[0], Report)

@@ -1,4 +1,12 @@
-"""Draws a counterexample in the terminal, as a space-time diagram: one lane for each node, and time running down."""
+"""Draws a failed run of an exercise in the terminal: one column (*lane*) for each node, and time running down.
+
+           node  1   2   3
+       1  0.370  ●   │   │   node 1 gets the request {"to": 3, "text": "m3"}
+    !  2  0.412  │──────▶●   node 3 receives {"text": "m3"} from node 1 (from step 1)
+
+`!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a fault of the network, and ⋮ steps that are
+left out. `counterexample` has written the sentences. `draw_story` prints the summary that `story` has made.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +35,7 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
     told_count = len(steps)
     steps = abridged(steps, story)
     previous_number = 0
+    # If the run ends in a loop, its last steps are one round of that loop (see `repetition`).
     first_of_round = next((step for step in steps if step.repetitions), None)
     for step in steps:
         if step.number == previous_number + 2:

@@ -1,4 +1,9 @@
-"""Looks for a run in which a solution fails."""
+"""Looks for a run in which the learner's solution of an exercise fails.
+
+Each seed gives several *schedules*, plans of faults and requests (see `catalogue`), and each is simulated. The first
+that fails is shrunk, and then run once more with everything recorded that its diagram needs. A few more seeds may be
+tried after that, because another failure may be shorter to read.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,11 @@ from coreto.texts import _
 REPEATED_SEEDS = 2
 """The first seeds of each level run twice, to see whether the solution is repeatable."""
 COUNTED_SEEDS, COUNTED_SECONDS = range(10), 2.0
-"""Messages are counted in these seeds of level 1, until so long after the last request. Every run lasts that long."""
+"""`count_messages` uses these seeds of level 1, and counts until this many seconds after the last request. No run ends
+sooner, so all solutions are counted over the same time."""
 
 SeedResult = tuple[int, FailedRun | None]
+"""A seed, and its failure if it has one."""
 
 
 def exercise_of(solution: Solution) -> Exercise:
@@ -40,7 +47,8 @@ def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
     failed_runs: list[FailedRun] = []
     for seed, failed_run in results:
         if failed_run is not None:
-            if not failed_run.run.steps:  # her code has ended its process
+            # A run without steps has ended its whole process, for example by a crash of Python. Try no more seeds.
+            if not failed_run.run.steps:
                 return min(failed_runs, key=length_of, default=failed_run)
             failed_runs.append(failed_run)
         if failed_runs and has_searched_enough(failed_runs, seed):
@@ -72,11 +80,15 @@ class Search:
         return shortest_failure(map(test, seeds))
 
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
-        """Run the schedules of one seed, and shrink the first that fails. The result depends on no other seed."""
+        """Run the schedules of one seed, and shrink the first that fails. The result depends on no other seed.
+
+        A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
+        """
         for schedule in self.exercise.draw_schedules(level, seed):
             run = self._run(schedule)
             if run.failure is not None or is_repeated:
-                is_flood = run.failure is not None and run.failure.rule == FLOOD  # too many steps to inspect
+                # A run with endless traffic has too many steps to record the state after each.
+                is_flood = run.failure is not None and run.failure.rule == FLOOD
                 _check_repeatable(self.solution, run, self._run(schedule, is_inspected=not is_flood))
             if run.failure is not None:
                 return self._shrink(schedule, run)
@@ -117,6 +129,7 @@ class Search:
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None
+        # The passed lines are needed to find a loop (`repetition`), and to sum up the failure (`story`).
         needs_lines = run.failure.is_late or run.failure.rule in (FLOOD, *ELECTION_RULES) or bool(run.failure.texts)
         failed_run = self.inspect(shrink(schedule, run.failure, self._run, len(run.steps)), is_traced=needs_lines)
         if failed_run is None:
@@ -134,7 +147,7 @@ def _check_repeatable(solution: Solution, first_run: Run, second_run: Run) -> No
 
 
 def _not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:
-    """Blame the line that takes the chance, or else that of the first action that differed."""
+    """Blame the line that uses unseeded randomness, or else the line of the first action that differed."""
     line = solution.line_of_unseeded_chance() or action_line
     sentence = _(
         "Two runs with the same seed went differently, so a failure could not be repeated. Take chance only from "

@@ -1,4 +1,8 @@
-"""Tells what happened to the value that a failure is about: a text of the chat, or the role of coordinator.
+"""Sums up a failed run in a few lines, its *story*, which is printed with the diagram of its steps.
+
+A story exists for two kinds of failure. If a *text* (a client's chat message) was lost, replaced or doubled, it follows
+that text through the nodes' disks. If an election went wrong, it shows the messages that led to each result. Each
+`Event` names its step, and the line of the learner's file:
 
     step  line
       12   103  node 1 stores "m1"
@@ -7,8 +11,9 @@
       35   155  node 2 overwrites "m1" on its disk
 
 The learner chooses her own variables and messages, so the story cannot know what they mean. It searches the stored
-values for the text, and guesses which steps were an election (`_win_before`). A wrong guess only picks a less useful
-step, because each sentence states what the run recorded, and never calls a step a vote or a win.
+values for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and
+which messages were its votes (`_answers`). A wrong guess only picks a less useful step, because each sentence states
+what the run recorded, and never calls a step a vote or a win.
 """
 
 from __future__ import annotations
@@ -25,10 +30,12 @@ from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 ELECTION_RULES = ("two-coordinators", "epoch-went-back", "no-majority", "lower-node-won")
+"""The kinds of failure (`Failure.rule`, from `judges.elections`) that get the story of an election."""
 EVENTS_MAX = 14
 """A longer story keeps its decisive events, and the earliest of the others."""
 VALUE_CHARACTERS_MAX = 100
 _ROLE = re.compile(r'"[^"]*"|(?!None|False)[A-Za-z_]+')
+"""Matches a variable's value, as `describe` writes it, that could be a role: a string, a member of an enum, or True."""
 
 
 class Event(NamedTuple):
@@ -39,11 +46,15 @@ class Event(NamedTuple):
     """In the learner's file. None for a fault, and for something that the node did not do."""
     sentence: str
     is_decisive: bool = True
-    """False for what any correct run does too, such as storing a client's text. The diagram then omits its causes."""
+    """False for what any correct run does too, such as storing a client's text. The terminal's diagram draws the
+    messages that led to an event only if the event is decisive."""
 
 
 def story_of(run: Run, source: str) -> list[Event]:
-    """Return the events of an inspected run in their order, or none if its failure is about no such value."""
+    """Return the events in their order, or none if this kind of failure has no story.
+
+    The run's steps must have recorded their states and their lines. `source` is the text of the learner's file.
+    """
     assert run.failure is not None
     teller = _Teller(run, source)
     if run.failure.texts:
@@ -59,6 +70,8 @@ def story_of(run: Run, source: str) -> list[Event]:
 
 
 class _Teller:
+    """Finds the events of one failed run. It may yield them in any order, and more than once."""
+
     def __init__(self, run: Run, source: str) -> None:
         assert run.failure is not None
         self._steps = run.steps
@@ -84,22 +97,30 @@ class _Teller:
             yield from (event for event in self._disk_events(rival) if not event.is_decisive)  # only its stores
             yield self._report_of(rival, evidence[-1])
 
+        # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If
+        # another coordinator than the text's own was behind that, tell how this coordinator was elected.
         harmful_steps = [change.step for change in lost.changes if change.count == 0][:1] + list(evidence[1:])
         first_win = self._win_behind(evidence[0])
         for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
             if win is None or win is first_win:
                 continue
             yield from self._win_events(win, lost)
-            # The first coordinator's election is harmless, unless both got the very same vote: the same epoch, then.
+            # The earlier election matters only if both winners received a vote with the same bytes. They have then
+            # probably won the same epoch, so some node has voted twice.
             if first_win and {*map(_content, self._answers(win))} & {*map(_content, self._answers(first_win))}:
                 yield from self._win_events(first_win, lost)
                 yield from self._restarts_of_shared_voters(first_win, win)
         for step in harmful_steps:
+            # A follower did the harm because of a message, so show who sent that.
             if step.kind is StepKind.MESSAGE and not self._is_coordinator(step):
                 yield _send_event(step)
 
     def _disk_events(self, copies: _DiskCopies) -> Iterator[Event]:
-        """Tell the stores of the nodes that the failure is about. The others only count, in `_report_of`."""
+        """Yield the stores that add or remove the text.
+
+        Only some nodes are told: those in the failure's evidence, the first that stored the text, and the first that
+        lost it. The others appear only in the count of disks, in `_report_of`.
+        """
         nodes = {step.node for step in self._failure.evidence}
         nodes |= {change.step.node for change in copies.changes[:1]}
         first_loss = next((change for change in copies.changes if change.count == 0), None)
@@ -122,6 +143,7 @@ class _Teller:
             arrival = self._previous[crash]
             if not copies.is_in_memory(arrival) or crash.node in copies.holders(crash):
                 continue
+            # Go back to the step in which the text came into the node's variables.
             while arrival in self._previous and copies.is_in_memory(self._previous[arrival]):
                 arrival = self._previous[arrival]
             fields = {"node": crash.node, "text": describe(copies.text)}
@@ -131,7 +153,10 @@ class _Teller:
             yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
 
     def _report_of(self, copies: _DiskCopies, step: Step) -> Event:
-        """The failure is about a ✓ if the text is missing in the end, and otherwise about a chat that is shown."""
+        """Return the event in which this step confirms or shows the text, with the number of disks that have it.
+
+        If the text is missing at the end of the run (`is_late`), the evidence is its ✓. Otherwise it is a shown chat.
+        """
         key = "confirmed" if self._failure.is_late else "chat"
         report = next(report for report in _reports(step) if copies.count_in(report.result.get(key)))
         fields = {"node": step.node, "text": describe(copies.text)}
@@ -149,7 +174,7 @@ class _Teller:
         return self._win_before(step)
 
     def _is_coordinator(self, step: Step) -> bool:
-        """Whether the role that this node has won last is still in its variable after this step."""
+        """Guess whether the node is coordinator after this step: the variable that its last win set is unchanged."""
         win = self._win_before(step)
         if win is None or win.state is None or step.state is None:
             return False
@@ -157,7 +182,11 @@ class _Teller:
         return step.state.variables.get(name) == win.state.variables[name]
 
     def _win_before(self, step: Step) -> Step | None:
-        """Guess where this node became coordinator: the last message that changed its role and made it send."""
+        """Guess the step, up to this one, in which this node became coordinator; None if it has not since its start.
+
+        That is the last step in which a message changed a variable like a role, and made the node send several
+        messages.
+        """
         while not (step.kind is StepKind.MESSAGE and self._role_changes(step) and len(_sends(step)) > 1):
             if step.kind is StepKind.RESTART or step not in self._previous:
                 return None
@@ -169,6 +198,8 @@ class _Teller:
         return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
 
     def _win_events(self, win: Step, copies: _DiskCopies) -> Iterator[Event]:
+        """Yield a win, with the request and the votes before it. Say of the voters and the winner who has the text."""
+
         def subject(step: Step) -> str:
             if not copies.is_known_at(step):
                 return _("node {node}", node=step.node)
@@ -196,6 +227,7 @@ class _Teller:
             yield from self._restarts(evidence[0], evidence[-1])
             yield from (_send_event(step) for step in evidence[1:] if step.kind is StepKind.MESSAGE)
             return
+        # In these exercises a win need not be guessed: it is the step in which a node reports itself as coordinator.
         wins = [self._own_report(step) for step in evidence]
         for step, win in zip(evidence, wins, strict=True):
             if win is None:  # a follower has named a node that never claimed this epoch
@@ -218,7 +250,7 @@ class _Teller:
             yield from self._restarts_of_shared_voters(wins[0], wins[1])
 
     def _own_report(self, step: Step) -> Step | None:
-        """Return the step in which the coordinator that this step names has first made the same report."""
+        """Return the step in which the coordinator that this step reports made the same report itself, if it did."""
         result = _last_report(step).result
         if result["coordinator"] == step.node:
             return step
@@ -226,7 +258,11 @@ class _Teller:
         return next((other for other in own_steps if result in (report.result for report in _reports(other))), None)
 
     def _unanswered_events(self, win: Step) -> Iterator[Event]:
-        """Tell what became of the messages that a bully sent to higher nodes when it set its winning timer."""
+        """Explain why a node has won the bully election although a higher one was up.
+
+        It won when its timer expired. So tell what became of the messages that it sent to higher nodes as it set that
+        timer: each was not answered, or its answer did not prevent the win.
+        """
         call = win.cause if win.kind is StepKind.TIMER else None
         for arrival in self._arrivals_of(call):
             if arrival.node > win.node:
@@ -246,7 +282,11 @@ class _Teller:
     # Both
 
     def _answers(self, win: Step) -> list[Step]:
-        """Guess the votes: the winning message, and those of its form that changed the node since its last timer."""
+        """Guess the steps in which the winner received its votes, in their order.
+
+        They are `win` itself, and the earlier messages of the same kind that changed a variable of the node. The search
+        stops at the node's last timer or start, where its candidacy has probably begun.
+        """
         answers = []
         step = win
         while step.kind in (StepKind.MESSAGE, StepKind.REQUEST):
@@ -257,12 +297,15 @@ class _Teller:
         return answers[::-1]
 
     def _request_events(self, win: Step) -> Iterator[Event]:
-        """Yield the winner's message that the winning one answers."""
+        """Yield the sending of the request that the winning vote answers, if the voter sent that vote on a message."""
         if win.kind is StepKind.MESSAGE and win.cause and win.cause.kind is StepKind.MESSAGE:
             yield _send_event(win.cause)
 
     def _restarts_of_shared_voters(self, win: Step, other_win: Step) -> Iterator[Event]:
-        """A node that has backed both may have forgotten its first vote. A winner has backed itself."""
+        """Yield the restarts of each node that voted for both winners, between its votes: it may have forgotten one.
+
+        A winner counts as having voted for itself.
+        """
         backers = [[step, *(a.cause for a in self._answers(step) if a.cause)] for step in (win, other_win)]
         for one in backers[0]:
             for other in backers[1]:
@@ -284,12 +327,15 @@ class _Teller:
                 yield Event(step, None, f"{sentence}: {disk}{_of_lines(step)}")
 
     def _changes(self, step: Step) -> dict[str, str]:
+        """Return the variables that this step has changed, with their new values as text."""
         before = self._previous[step].state if step in self._previous else None
         variables = step.state.variables if step.state else {}
         return {name: text for name, text in variables.items() if not before or before.variables.get(name) != text}
 
 
 class _DiskChange(NamedTuple):
+    """A call of `store`, with how often the text is on that node's disk after it and before it."""
+
     step: Step
     line: int
     count: int
@@ -325,6 +371,7 @@ class _DiskCopies:
         return self._holders[step]
 
     def is_known_at(self, step: Step) -> bool:
+        """Whether a client has posted the text by this step."""
         return step not in self._steps_before_posting
 
     def is_in_memory(self, step: Step) -> bool:
@@ -385,7 +432,7 @@ def _form(step: Step) -> int | None:
 
 
 def _of_lines(step: Step) -> str:
-    """For a step whose fault is something that it did not do, and that therefore has no one line."""
+    """Return " (lines passed: …)", for a step whose mistake is something that it did not do, and so has no one line."""
     return f" ({_('lines passed: {lines}', lines=_short(step.line_ranges))})" if step.lines else ""
 
 

@@ -1,4 +1,9 @@
-"""The record of a run: its steps, what the nodes did in each, and the failure that ended it."""
+"""The record of one simulated run of an exercise: its steps, what the nodes did in each, and the failure that ended it.
+
+A *step* is one call of a handler in the learner's code, or one fault. The *actions* of a step are the handler's calls
+of `send`, `set_timer`, `cancel_timer`, `store` and `report`. Two details are slow to record, so only the run that is
+shown to her needs them: an *inspected* run has the node's state after each step, and a *traced* run the lines passed.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +20,7 @@ class Send:
     line: int
     receiver: int
     packed: bytes
+    """The message as MessagePack."""
     is_lost: bool = False
     is_duplicated: bool = False
 
@@ -71,7 +77,7 @@ class StepKind(Enum):
 
 FAULT_KINDS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
 FLOOD = "flood"
-"""The rule of a run whose traffic grows without end."""
+"""The `Failure.rule` of a run whose traffic grows without end."""
 
 
 class NodeState(NamedTuple):
@@ -92,7 +98,14 @@ class Step:
     node: int
     """0 for a fault of the network."""
     subject: Any = None
-    """By kind: the `Send` that arrived, the timer's name, the request, the fault, or a `Store` that a crash cut off."""
+    """What the step is about, by `kind`:
+
+        MESSAGE   the `Send` that arrived
+        TIMER     the timer's name
+        REQUEST   the client's request, a dict
+        NETWORK   the `LinkFault` or `Partition`
+        CRASH     the `Store` before which the crash cut a handler off, or None
+    """
     cause: Step | None = None
     """The step that sent the message, or set the timer."""
     actions: list[Action] = field(default_factory=list)
@@ -127,7 +140,8 @@ class Failure(NamedTuple):
     is_late: bool = False
     """Whether a goal was not met in time (liveness). Otherwise something wrong has happened (safety)."""
     texts: tuple[str, ...] = ()
-    """The texts of a chat that the sentence is about: one that was lost or doubled, and one that took its place."""
+    """The chat messages that the sentence is about: one that was lost or doubled, and perhaps one that took its
+    place."""
 
 
 class Run(NamedTuple):
@@ -147,7 +161,10 @@ class FailureError(Exception):
 
 
 class Misuse(BaseException):
-    """Raised inside the learner's code if it does what a node cannot do. Her `except Exception` does not catch it."""
+    """Raised inside the learner's code if it does what a node cannot do, such as sending to a node that does not exist.
+
+    It is a `BaseException`, so that her `except Exception` does not catch it.
+    """
 
     def __init__(self, rule: str, sentence: str) -> None:
         super().__init__(sentence)

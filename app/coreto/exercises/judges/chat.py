@@ -1,4 +1,8 @@
-"""Judges a replicated chat: all nodes show the same texts in the same order, and no text with a ✓ is lost."""
+"""Judges the exercise `replicated-chat`: all nodes show the same texts in the same order, and no text with a ✓ is lost.
+
+A client posts a *text*, such as "m1", with a request. A node gives it its ✓ with `report(confirmed="m1")`, and shows
+its chat with `report(chat=["m1", "m2"])`.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +18,20 @@ from coreto.texts import _
 FIRST_REQUEST_SECONDS = 1.0
 """Clients begin when the nodes have had time to elect a coordinator."""
 PUNCTUATED_NUMBER = 20
-"""In a long run, this text has punctuation, as the texts of the small server do."""
+"""In one of the `long_runs`, the text with this number has punctuation. It breaks a solution that joins texts with a
+separator, which would also fail with real messages in the small server (docs/en/exercises/small-server.md)."""
 
 
 class _Line(NamedTuple):
+    """One position of the chat."""
+
     text: str
     step: Step
     """The first step that showed it."""
 
 
 class ChatJudge(Judge):
-    """Each client posts one text. Until it gets its ✓, it repeats the request at each tick, to the next node."""
+    """Each client posts one text. Until it gets its ✓, it repeats the request four times a second, to another node."""
 
     report_forms = ({"confirmed": str}, {"chat": list})
     takes_texts = True
@@ -32,7 +39,9 @@ class ChatJudge(Judge):
     def __init__(self, schedule: Schedule) -> None:
         super().__init__(schedule)
         self._requests: dict[str, Step] = {}
+        """For each text: the first step in which a node received it."""
         self._confirmations: dict[str, Step] = {}
+        """For each text with a ✓: the first step that confirmed it."""
         self._lines: list[_Line] = []
         """The longest chat that any node has shown. Every other chat must be a beginning of it."""
         self._chats: dict[int, list[str]] = {}
@@ -76,6 +85,7 @@ class ChatJudge(Judge):
             return
         chat = report.result["chat"]
         checked_chat = self._chats.get(step.node, [])
+        # If the chat only extends this node's previous one, check just the new lines.
         start = len(checked_chat) if chat[: len(checked_chat)] == checked_chat else 0
         for position in range(start, len(chat)):
             self._check_line(step, position, chat[position])

@@ -1,7 +1,14 @@
-"""What all judges have in common.
+"""The base class of the judges. An exercise's judge decides whether a run of the learner's nodes is correct.
 
-A judge sees what a user of the system could see: requests, reports and crashes. It never reads a node's messages or
-variables, so any correct algorithm passes.
+A judge sees what a user of the system could see: requests, crashes, and the results that nodes pass to `Node.report`.
+It never reads a node's messages or variables, so any correct algorithm passes. It checks two things:
+
+- Safety: `on_report` calls `violation` as soon as a report must never happen.
+- Liveness: `unmet_goal` says what the nodes have not achieved yet, such as agreeing on a coordinator. This *goal* must
+  be met soon after the last fault.
+
+The judge also plays the clients, because it knows the exercise's requests. In an *aimed* run, an *adversary* injects
+the faults and further requests in reaction to what the nodes do (see `strikes`).
 """
 
 from __future__ import annotations
@@ -26,7 +33,7 @@ class Judge:
     report_forms: ClassVar[tuple[dict[str, type], ...]]
     """The names and types of the values in each kind of report."""
     takes_texts: ClassVar[bool] = False
-    """Whether clients post texts, so that the adversary can post one with `new_request`."""
+    """Whether clients post chat messages (*texts*), so that the adversary can post one with `new_request`."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -35,7 +42,8 @@ class Judge:
         self.requests = list(schedule.requests)
         """The schedule's requests, and those that the adversary has made so far."""
         self.faults_end = math.inf if schedule.strikes else schedule.faults_end
-        """In an aimed run, the adversary sets this when it has finished."""
+        """The time at which the last fault is over. In an aimed run, it is infinite until the adversary has
+        finished."""
 
     @staticmethod
     def draw_requests(random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG004 -- for subclasses
@@ -44,7 +52,7 @@ class Judge:
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Return nodes without which the goal must still be reached. By default they are a minority."""
+        """Draw the nodes that crash for good. The others must be able to reach the goal, so by default they are few."""
         return random.sample(nodes, random.randint(0, (len(nodes) - 1) // 2))
 
     def can_do_without(self, nodes: set[int]) -> bool:
@@ -56,11 +64,11 @@ class Judge:
         return {"text": f"m{len(self.requests) + 1}"}
 
     def periodic_requests(self, now: float) -> list[Request]:
-        """Return the requests that clients make at this tick of the simulation."""
+        """Return the requests that clients make now. The simulation asks at each tick, four times a virtual second."""
         return []
 
     def on_request(self, step: Step) -> None:
-        """A node has handled a request. Its reports follow."""
+        """A node has handled a request. `on_report` is called afterwards, for each report of that step."""
 
     def on_report(self, step: Step, report: Report) -> None:
         """Check safety: raise `FailureError` if this report must never happen."""
@@ -74,10 +82,14 @@ class Judge:
         raise NotImplementedError
 
     def lapse_since(self, time: float) -> Failure | None:
-        """Return how the goal was lost after this time, however briefly. The last evidence is the step that lost it."""
+        """Return how the goal was lost after this time, however briefly, or None. `unmet_goal` sees only the present.
+
+        The last step of the failure's evidence must be the one that lost the goal.
+        """
         return None
 
     def observe(self, step: Step) -> None:
+        """Take note of a step. The simulation calls this after each call of a handler, and after each crash."""
         if step.cause is None:  # not a message or a timer
             self._observe_outside_event(step)
         for action in step.actions:
@@ -109,6 +121,7 @@ class Judge:
 
 
 def violation(rule: str, sentence: str, *evidence: Step, texts: tuple[str, ...] = ()) -> NoReturn:
+    """Fail the run at once. `Failure` explains the arguments."""
     raise FailureError(Failure(rule, sentence, evidence, texts=texts))
 
 
