@@ -1,4 +1,4 @@
-"""What every format offers."""
+"""The interface of a format, such as JSON or MessagePack, and two helpers for its `replace`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 NO, POSSIBLE, LIKELY = 0, 1, 2
-"""Levels of confidence. Bytes of another format often begin like a `POSSIBLE` one, and rarely like a `LIKELY` one."""
+"""The results of `Format.confidence`. `POSSIBLE`: the body begins like this format, but bodies of other formats often
+do too. `LIKELY`: they rarely do."""
 
 Path = Sequence[str | int]
 """The keys and list positions that lead to a field of the decoded value. `3` and `"3"` are the same step."""
@@ -21,9 +22,9 @@ class Format(ABC):
     """A way of writing values as bytes. A decoded point in time is a float, in Unix seconds."""
 
     name: str
-    """As in journals, summaries and `[tap]`."""
+    """Its name in journals, in summaries, and in the table `[tap]` of a `check.toml`: `msgpack`."""
     title: str
-    """As people write it."""
+    """Its name in sentences: `MessagePack`."""
     is_binary = True
 
     @abstractmethod
@@ -43,7 +44,8 @@ class Format(ABC):
             raise UnreplaceableError(f"{'.'.join(map(str, path))}: {error}") from None
 
     def member(self, value: Any) -> str:  # noqa: ANN401 -- only Protobuf has unions
-        """Return the key of the `oneof` member that is set in a decoded value, or an empty string."""
+        """Return the key of the `oneof` member that is set in a decoded value, or an empty string. Only Protobuf has
+        such unions, of which a message sets one field at most."""
         return ""
 
     @abstractmethod
@@ -56,7 +58,8 @@ def step_matches(key: object, step: str | int) -> bool:
 
 
 def with_type_of(old: object, new: object) -> object:
-    """Return `new` with the type of `old`, where a typed decoder would refuse the other type."""
+    """Return `new` with the type of `old`, if they differ only as text and bytes, or as integer and float. A program in
+    a typed language would refuse a field whose type has changed."""
     if isinstance(old, bytes) and isinstance(new, str):
         return new.encode()
     if type(old) in (int, float) and type(new) in (int, float):

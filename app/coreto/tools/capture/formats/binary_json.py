@@ -15,6 +15,7 @@ _DOUBLE, _STRING, _DOCUMENT, _ARRAY, _BINARY, _UNDEFINED, _OBJECT_ID, _BOOLEAN, 
 _REGEX, _POINTER, _CODE, _SYMBOL, _SCOPED_CODE, _INT32, _TIMESTAMP, _INT64, _DECIMAL = range(11, 20)
 _CONSTANTS = {_UNDEFINED: None, _NULL: None, 0x7F: "MaxKey()", 0xFF: "MinKey()"}
 _NUMBERS = {_DOUBLE: "<d", _BOOLEAN: "?", _DATETIME: "<q", _INT32: "<i", _TIMESTAMP: "<4xI", _INT64: "<q"}
+"""The `struct` format of each type that is one number. Of a timestamp, only the seconds are read."""
 _FIXED_SIZES = {
     **dict.fromkeys(_CONSTANTS, 0),
     **{kind: struct.calcsize(form) for kind, form in _NUMBERS.items()},
@@ -56,6 +57,8 @@ class Bson(Format):
 
 
 class _Value(NamedTuple):
+    """A value as it is written: its type's number, and its bytes."""
+
     kind: int
     data: bytes
 

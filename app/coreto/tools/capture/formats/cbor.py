@@ -1,4 +1,8 @@
-"""CBOR (RFC 8949). The first byte of an item has its major type, and a small number or the size of a larger one."""
+"""Decodes CBOR (RFC 8949), and replaces single fields in it.
+
+Each item begins with a *head*: a major type in the top 3 bits of its first byte, and a number. A number below 24 is in
+the other 5 bits; a larger one follows in 1, 2, 4 or 8 bytes. It is the item's value, its length, or its tag.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,8 @@ from coreto.wire.codec import UndecodableError
 
 DEPTH_MAX = 100
 ANY_KEYS_BYTES_MAX = 4096
-"""A longer body may have no arrays as keys: thousands of keys with one hash would take seconds."""
+"""Maximum size of a body whose maps may have arrays as keys. Such keys can be chosen to have equal hashes, and
+thousands of them would take seconds to put into a dict."""
 
 _UNSIGNED, _NEGATIVE, _BYTES, _TEXT, _ARRAY, _MAP, _TAG, _SIMPLE = range(8)
 _NUMBER_BYTES = {24: 1, 25: 2, 26: 4, 27: 8}
@@ -25,17 +30,20 @@ _CONSTANTS = {20: False, 21: True, 22: None, 23: None}
 _TIME_TEXT = 0
 _TIME_NUMBER = 1
 _REFERENCES = (25, 29)
-"""Tags that stand for an earlier value. A few of them can describe a value of any size."""
+"""Tags that refer to an earlier value. They are refused, because a few bytes of them can expand to any size."""
 
 
 class Cbor(Format):
-    """A tag other than a time is left out, so that no pattern is compiled and no object is built."""
+    """Of the tags, only those of times are interpreted. Any other tagged value is returned as it is, so untrusted bytes
+    never make Coreto compile a regular expression or build an object."""
 
     name = "cbor"
     title = "CBOR"
 
     def confidence(self, body: bytes) -> int:
         first_byte = body[0]
+        # A map, or the tag with which CBOR may mark itself, is likely. An array begins like a map or a list of
+        # MessagePack, so it is only possible.
         if 0xA0 <= first_byte <= 0xBB or first_byte == 0xBF or body.startswith(b"\xd9\xd9\xf7"):
             return LIKELY
         return POSSIBLE if 0x80 <= first_byte <= 0x9F else NO
@@ -137,6 +145,8 @@ class _Reader:
             yield self._read_bytes(length)
 
     def _as_key(self, value: object) -> object:
+        """Make an array usable as a key. In a long body it stays a list, and the `TypeError` makes the body
+        undecodable."""
         if isinstance(value, list) and len(self._body) <= ANY_KEYS_BYTES_MAX:
             return tuple(map(self._as_key, value))
         return value

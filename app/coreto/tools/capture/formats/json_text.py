@@ -1,4 +1,7 @@
-"""JSON, also with a byte order mark, in UTF-16, or with the zero byte that ends a string in C."""
+"""Decodes JSON, and replaces single fields in it.
+
+Students' programs may also send it with a byte order mark, in UTF-16, or with the zero byte that ends a string in C.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, with_typ
 from coreto.wire.codec import MALFORMED, UndecodableError, decode
 
 _BEGIN = re.compile(rb"(?:\xef\xbb\xbf)?\s*[{\[]|(?:\xff\xfe|\xfe\xff\0|\0)?(?:\s\0)*[{\[]\0")
+"""`{` or `[` after an optional byte order mark and white space: first in UTF-8, then in UTF-16."""
 _SEPARATORS = re.compile(r"[\s,:\ufeff]*")
 _decode_strictly = msgspec.json.Decoder().decode
 _scan = json.JSONDecoder().raw_decode
@@ -31,6 +35,7 @@ class Json(Format):
         try:
             return _decode_strictly(body)
         except MALFORMED:
+            # Try again with the more lenient decoder of Coreto's own servers. It also accepts MessagePack.
             value, encoding = decode(_as_utf8(body).rstrip(b"\0"))
         if encoding != "json":
             raise UndecodableError(encoding)
@@ -71,7 +76,7 @@ def _as_utf8(body: bytes) -> bytes:
 
 
 def _read_value(text: str, position: int) -> tuple[object, int]:
-    """Return the value at a place, and the place of the next. Raise `ValueError` at the end of a map or list."""
+    """Return the value at a position, and the position of the next. Raise `ValueError` at the end of a map or list."""
     value, end = _scan(text, position)
     return value, _skip_separators(text, end)
 

@@ -1,4 +1,4 @@
-"""MessagePack (github.com/msgpack/msgpack/blob/master/spec.md)."""
+"""Decodes MessagePack (github.com/msgpack/msgpack/blob/master/spec.md), and replaces single fields in it."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from coreto.wire.codec import UndecodableError
 
 _MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
 _LISTS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])
+"""The first bytes of a map, and of a list."""
 _FLOAT_32 = 0xCA
 _STRING_8 = 0xD9
 _AS_SECONDS = 1
@@ -29,7 +30,9 @@ class MessagePack(Format):
     def confidence(self, body: bytes) -> int:
         first_byte = body[0]
         if first_byte == _STRING_8 and len(body) > 1 and body[1] == len(body) - 2:
-            return LIKELY  # although its type and its length may also be a letter of UTF-8
+            # One string of exactly the stated length. Without this case it could be taken for plain text, because its
+            # first two bytes may also be a letter in UTF-8.
+            return LIKELY
         if first_byte in _MAPS or first_byte in _LISTS:
             return LIKELY
         return POSSIBLE if 0x80 <= first_byte < 0xE0 else NO  # any other byte is a small integer by itself
@@ -41,7 +44,8 @@ class MessagePack(Format):
             )
         except _ERRORS as error:
             raise UndecodableError(str(error)) from None
-        # A Protobuf field from number 16 on begins like a small map, whose keys are then the letters of its text.
+        # Protobuf can be valid MessagePack by chance: a field from number 16 on begins like a small map, and the
+        # letters of its text then read as integer keys and values. A repeated key reveals that.
         kind, declared_size = divmod(body[0], 16)
         has_repeated_key = kind == _SMALL_MAP and len(value) < declared_size
         if has_repeated_key and any(type(key) is int for key in value):
@@ -76,5 +80,5 @@ def _find_key(reader: msgpack.Unpacker, step: str | int) -> None:
 
 
 def _data_of(_code: int, data: bytes) -> bytes:
-    """An extension type means something only to its program."""
+    """Return the bytes of an extension type, whose meaning only the sending program knows."""
     return data

@@ -1,7 +1,7 @@
-"""Finds the format of a body that nobody has named, and lists the fields of its value.
+"""Guesses the format of a message's body and decodes it. Also lists its fields, and shortens it for a journal.
 
-Each format says how much the first bytes look like it. Those that are likely are tried first, then the possible ones
-and Protobuf, then plain text; what none decodes stays bytes.
+Each format rates the first bytes (`Format.confidence`). The likely formats are tried first, then the possible ones and
+Protobuf, then plain text. A body that none of them decodes stays bytes.
 """
 
 from __future__ import annotations
@@ -45,11 +45,14 @@ TIME_MIN = 10**9
 
 _KIND_SET = frozenset(KIND_KEYS)
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
+"""The word with which a plain text may begin."""
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
 _WITHOUT_SCHEMA = tuple(codec for codec in FORMATS.values() if not isinstance(codec, Protobuf))
 _TEXT = FORMATS["text"]
 _LETTERS = re.compile(rb"((?:[ -~]|\xc3[\x80-\xbf]){3,})")
+"""Three or more printable characters, in ASCII or Latin letters with accents."""
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
+"""A topic without a space after it. It ends before `{` or a byte that is not printable ASCII."""
 
 
 class Payload:
@@ -63,21 +66,22 @@ class Payload:
         self.codec = codec
         """What has decoded it, and can replace a field in the body."""
         self.failed_format = ""
-        """If it stays bytes or text: the format like which it begins, or `size` if it is too long."""
+        """If it stays bytes or text: the format that its first bytes suggest, or `size` if it is too long."""
         self.value = value
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
         self.stamp = 0
-        """Its Lamport value by what was inferred when it was sent, or 0."""
+        """Its Lamport value, read from the field that was taken for the clock when it was sent; or 0."""
         self.route = ""
-        """The socket and port over which it was first sent. A field's number means the same only on one route."""
+        """The socket type and port over which it was first sent, such as `REQ:5555`. Fields without names are compared
+        only within one route, because field 3 of another type of message means something else."""
         self.content: Any = None
         """Its values as `meaning.content` lists them, once they have been asked for."""
         self._numbers: dict[str, int] | None = None
 
     @property
     def member(self) -> str:
-        """The key of the `oneof` member that is set, or an empty string. A number is a guess."""
+        """The key of the Protobuf `oneof` member that is set, or an empty string. A key that is a number is a guess."""
         return self.codec.member(self.value) if self.codec else ""
 
     def number(self, key: str) -> int | None:
@@ -195,11 +199,12 @@ def leaves(value: object) -> list[tuple[str, Any]]:
 
 
 def is_numbered(key: str) -> bool:
+    """Whether a key of `leaves` is a number or a position, like `3.2`, and not a name."""
     return key.rpartition(".")[2].isdigit()
 
 
 def is_word(value: object) -> bool:
-    """Whether it could be a name: a number, a date and a UUID are none."""
+    """Whether a value is a short text without spaces that could be a name. A number, a date or a UUID is not."""
     return isinstance(value, str) and _NAME.fullmatch(value) is not None
 
 
@@ -220,10 +225,12 @@ def write_payload(value: object) -> str:
 
 
 def write_word(raw: bytes) -> str:
+    """Return the beginning of some bytes as text of at most `WORD_MAX` characters."""
     return raw[: WORD_MAX * 4].decode("utf-8", "replace")[:WORD_MAX]
 
 
 def write_name(raw: bytes) -> str:
+    """Return a routing id as text; bytes that are not printable are written in hexadecimal."""
     return as_printable(raw[:WORD_MAX]) or _write_bytes(raw[:WORD_MAX])
 
 

@@ -19,13 +19,15 @@ from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, step_mat
 from coreto.wire.codec import UndecodableError
 
 GROWTH_MAX = 64
-"""A value may be this many times as large as its pickle, which can name one part again and again."""
+"""A decoded value may be this many times as large as its pickle, which can refer to one part again and again."""
 DEPTH_MAX = 100
 INTEGER_BITS_MAX = 256
 
 _CONSTANTS = {"NONE": None, "NEWTRUE": True, "NEWFALSE": False}
 _TUPLES = {"EMPTY_TUPLE": 0, "TUPLE1": 1, "TUPLE2": 2, "TUPLE3": 3, "EMPTY_LIST": 0, "EMPTY_SET": 0}
+"""The instructions that make a sequence of a fixed length, with the number of values that they take from the stack."""
 _CALLS = {"REDUCE": 2, "NEWOBJ": 2, "NEWOBJ_EX": 3}
+"""The instructions that call a class or a function, with the number of values that they take from the stack."""
 _known_zones = cache(available_timezones)
 _ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, MemoryError, DeprecationWarning)
 
@@ -37,8 +39,10 @@ class _Node:
     value: Any = None
     items: list[_Node] = field(default_factory=list)
     shape: type | None = None
+    """`list`, `dict`, or None for a plain value."""
     start: int = -1
-    """The place of the instruction that holds a plain value; -1 if there is none, or if the value is used twice."""
+    """The offset of the instruction that holds a plain value, for `replace`. It is -1 if there is none, or if the value
+    is used twice, so that a replacement would change both places."""
 
 
 class Pickle(Format):
@@ -71,12 +75,15 @@ class Pickle(Format):
         new_instruction = pickletools.optimize(pickle.dumps(with_type_of(node.value, value), 3))[2:-1]
         codes = [(code.name, start or 0) for code, _argument, start in pickletools.genops(body)]
         ends = [start for _name, start in codes[1:]] + [len(body)]
-        # Frames are optional, and their lengths would be wrong.
+        # FRAME instructions state the length of what follows, which may now differ. They are optional, so leave them
+        # out.
         spans = [(start, end) for (name, start), end in zip(codes, ends, strict=True) if name != "FRAME"]
         return b"".join(new_instruction if start == node.start else body[start:end] for start, end in spans)
 
 
 class _StackMachine:
+    """Follows the instructions of a pickle, but builds `_Node`s in place of objects."""
+
     def __init__(self, size: int) -> None:
         self._copier = _Copier(GROWTH_MAX * size)
         self._stack: list[_Node] = []
@@ -132,6 +139,7 @@ class _StackMachine:
             return _Node(".".join(part.value[:200] for part in self._pop(2)))
         if name in _CONSTANTS:
             return _Node(_CONSTANTS[name], start=start)
+        # What remains must push its own argument, as the instructions for numbers and texts do. Refuse all others.
         if argument is None or code.stack_before or code.stack_after in ([], [pickletools.anyobject]):
             raise ValueError(name)
         if isinstance(argument, int) and argument.bit_length() > INTEGER_BITS_MAX:
@@ -214,6 +222,8 @@ def _write_time(time: datetime, zone: _Node, copier: _Copier) -> str:
 def _node_of_call(function: _Node, arguments: _Node, copier: _Copier) -> _Node:
     """Return the node for a call that the pickle asks for: a datetime as text, and anything else as a map."""
     if function.value == "datetime.datetime" and len(state := arguments.items[0].value or b"") == 10:
+        # The 10 bytes are the year (2), month, day, hour, minute, second and microseconds (3). `fold` is the month's
+        # top bit.
         year = int.from_bytes(state[:2])
         micros = int.from_bytes(state[7:])
         time = datetime(year, state[2] & 0x7F, state[3], state[4], state[5], state[6], micros, fold=state[2] >> 7)

@@ -53,7 +53,9 @@ class Protobuf(Format):
         self._schema = schema or Schema()
         self._opposite_words = _OPPOSITE.get(pattern)
         self._types: dict[tuple[tuple[int, int], ...], list[str]] = {}
+        """A cache: the types that have all fields of a message, by the fields' numbers and wire types."""
         self._members: dict[tuple[str, ...], str] = {}
+        """A cache of `member`, by the keys of the value."""
         self._siblings = {} if pattern else {name: Protobuf(schema, name) for name in _OPPOSITE}
 
     @property
@@ -80,7 +82,11 @@ class Protobuf(Format):
         return self._fitting_types(_split_fields(body))
 
     def member(self, value: dict[str, Any]) -> str:
-        """Without names it is a guess: the last field that holds nothing, or one message that is no time."""
+        """Return the key of the `oneof` member that is set, or an empty string.
+
+        If the fields have only numbers, it is a guess: the highest field that is empty, or holds a message other than a
+        timestamp.
+        """
         keys = tuple(value)
         if all(map(str.isdigit, keys)):
             return max((key for key in keys if _may_be_member(value[key])), key=int, default="")
@@ -99,6 +105,10 @@ class Protobuf(Format):
         return self._replace_in(body, self.types(body), [str(step) for step in path], value)
 
     def _replace_in(self, raw: bytes, types: list[str], path: list[str], value: object) -> bytes:
+        """Return the message `raw`, which has one of `types`, with `value` at `path`.
+
+        A step is a field's name or number. After a repeated field, the next step is a position in it.
+        """
         fields = _split_fields(raw)
         step, *rest = path
         definitions = [
@@ -109,6 +119,7 @@ class Protobuf(Format):
         ]
         number, field, scope = definitions[0] if definitions else (int(step), Field("", "", False), "")
         indexes = [index for index, (field_number, _wire_type, _value) in enumerate(fields) if field_number == number]
+        # Protobuf leaves out a field whose value is zero or empty, so add it.
         if not indexes and not rest and not field.repeated and 0 < number <= _NUMBER_MAX:
             indexes = [len(fields)]
             fields.append((number, _wire_type_for(field, value), b""))
@@ -129,6 +140,8 @@ class Protobuf(Format):
         return _encode_fields(fields)
 
     def _fitting_types(self, fields: list[_RawField]) -> list[str]:
+        """Return the types that a message may have. They must have all its fields. If several do, the contents must fit
+        too; then those go whose name suggests the other direction, such as `LoginReply` for a request."""
         shape = tuple(dict.fromkeys((number, wire_type) for number, wire_type, _value in fields))
         types = self._types.get(shape)
         if types is None:
@@ -143,6 +156,8 @@ class Protobuf(Format):
         return types
 
     def _has_field(self, scope: str, number: int, wire_type: int) -> bool:
+        """Whether the type `scope` has a field with this number that may be written with this wire type. Repeated
+        numbers may be packed into bytes."""
         field = self._schema.messages[scope].get(number)
         if field is None:
             return False
@@ -154,6 +169,8 @@ class Protobuf(Format):
         return wire_type == _BYTES or not type_name
 
     def _fits(self, scope: str, fields: list[_RawField], depth: int) -> bool:
+        """Whether the contents fit the type `scope` too: strings are text, booleans are 0 or 1, and inner messages
+        fit."""
         for number, wire_type, value in fields:
             if not self._has_field(scope, number, wire_type):
                 return False
@@ -170,6 +187,8 @@ class Protobuf(Format):
         return True
 
     def _decode_with_names(self, fields: list[_RawField], types: list[str], depth: int) -> dict[str, Any]:
+        """Decode the fields of a message that has one of `types`. A field keeps its number as its key unless these
+        types agree on its name, and its value is guessed unless they agree on its whole definition."""
         decoded: dict[str, Any] = {}
         for number, wire_type, value in fields:
             definitions = {
@@ -188,6 +207,7 @@ class Protobuf(Format):
         return decoded
 
     def _decode_values(self, field: Field, scope: str, wire_type: int, value: Any, depth: int) -> list[Any] | None:  # noqa: ANN401
+        """Return the values of one field, which are several if they are packed; None if they do not fit its type."""
         if field.type in ("string", "bytes"):
             return [value.decode("utf-8", "replace") if field.type == "string" else value]
         if field.type in _TIMESTAMP and wire_type == _BYTES:
@@ -269,6 +289,11 @@ def write_varint(number: int) -> bytes:
 
 
 def _try_to_split(raw: bytes) -> list[_RawField] | None:
+    """Return the fields of a message, or None if the bytes are no Protobuf.
+
+    Each field begins with a varint, `number << 3 | wire_type`. A varint has 7 bits in each byte, the lowest first; the
+    top bit says that another byte follows.
+    """
     fields: list[_RawField] = []
     position = 0
     size = len(raw)
@@ -349,6 +374,7 @@ def _add_value(decoded: dict[str, Any], key: str, value: object) -> None:
 
 
 def _guess_value(wire_type: int, value: Any, depth: int) -> object:  # noqa: ANN401 -- an integer or bytes, by the wire type
+    """Return the likeliest value of a field whose type is unknown: a number, a text, an inner message, or bytes."""
     if wire_type == _VARINT:
         return _signed(value)
     if wire_type != _BYTES:
@@ -363,6 +389,8 @@ def _guess_value(wire_type: int, value: Any, depth: int) -> object:  # noqa: ANN
     inner = _try_to_split(value) if depth < DEPTH_MAX else None
     if not inner:
         return value if text is None else text
+    # The bytes are both printable and a valid message. A number in it is probably made of letters by chance, unless the
+    # first byte is a newline: that is the tag of a string in field 1.
     has_number = any(inner_wire_type != _BYTES for _number, inner_wire_type, _value in inner)
     if text is not None and text[0] != "\n" and has_number:
         return text

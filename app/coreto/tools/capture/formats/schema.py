@@ -56,8 +56,8 @@ class Schema:
             self._merge(file)
 
     def _merge(self, file: Schema) -> None:
-        """Projects keep old copies of a file, and nothing says which one the programs were built with. So what two
-        definitions of one type disagree on becomes unknown."""
+        """Add the types of one file. If a type is already known, what the two definitions disagree on becomes unknown:
+        projects keep old copies of a file, and nothing says which one the programs were built with."""
         for name, fields in file.messages.items():
             merged_fields = self.messages.setdefault(name, {})
             for number, field in fields.items():
@@ -91,7 +91,11 @@ class _Parser:
         self._position = 0
 
     def read_block(self, scope: str, fields: dict[int, Field] | None, depth: int) -> None:
-        """Read statements up to the closing brace, or to the end of the file if `depth` is 0."""
+        """Read statements up to the closing brace, or to the end of the file if `depth` is 0.
+
+        `scope` is the full name of the enclosing message or package. `fields` collects the fields; it is None outside a
+        message.
+        """
         while True:
             tokens, end = self._read_statement()
             if end in ("", "}"):

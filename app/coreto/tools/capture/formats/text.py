@@ -1,4 +1,4 @@
-"""Plain text, also with fields: `login|ana|12:00` is a list, and `op=login;user=ana` is a map."""
+"""Decodes plain text, which may have fields: `login|ana|12:00` is a list, and `op=login;user=ana` is a map."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from coreto.wire.codec import UndecodableError
 
 _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 _DELIMITER = re.compile(r"[^|\n]*(\|)|[^\W\d][\w.-]*(?:=[^;&,\s]*([;&,])|([;\t,:#]))(?![ /])")
-"""A bar anywhere in the first line, or a sign after the first word; but prose has a space after its signs."""
+"""Finds the character that separates the fields; each of the three groups is one case. It is a `|` anywhere in the
+first line, or the sign after a first `key=value`, or the sign after the first word. The last two do not count before a
+space or a slash, as in `hello, ana` or `tcp://`."""
 _PAIR = re.compile(r"([^\W\d][\w.-]*)=(.*)", re.DOTALL)
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,18})(\.[0-9]{1,20})?")
 _ENDS = "\0\r\n"
