@@ -1,11 +1,13 @@
-"""Infers what the requests of clients are for.
+"""Infers what the requests of clients are for, from what follows them. Their words may be in any language.
 
-A request *publishes* if one of its texts is then the topic of a publication, and another is in that publication. It
-*lists* if its reply has channels that the request did not name. It *creates* if it is the first message to have the
-name of a channel. It is a *login* if a client begins with it, and it has a name that is no channel.
+publish    one of its texts is then the topic of a publication, and another is in that publication
+direct     the same, but the topic is the name of a user
+list       its reply has channels that the request did not name
+create     it is the first message to have the name of a channel
+login      a client begins with it, and it has a name that is no channel
 
 The result is a `Form` for each shape: its purpose (`act`), the reason for that, and the paths of its fields. Where
-behaviour does not decide, a word in the kind does: the act is then "named".
+behaviour does not decide, a known word in the kind does (see `words`), and the reason is then "named".
 """
 
 from __future__ import annotations
@@ -33,6 +35,8 @@ class ClientProtocol:
     """The forms of the clients' requests, and the names in them."""
 
     def __init__(self, groups: Groups, posts: Sequence[Exchange]) -> None:
+        """Infer everything at once. `groups` has the sampled requests by shape, and `posts` the sampled
+        publications."""
         self.forms: dict[Shape, Form] = {}
         self.channels: set[str] = set()
         self.users: set[str] = set()
@@ -46,9 +50,11 @@ class ClientProtocol:
             for exchange in reversed(self._exchanges)
             if exchange.wire.sender.name != VISITOR
         }
+        """The first request of each client. It is usually the login, so its texts are probably the user's name."""
         self._acts_by_name: dict[Shape, Act] = {
             shape: next((act for act in _ACTS if group[0].is_called(act)), "") for shape, group in groups.items()
         }
+        """The act that the word in each shape's kind suggests, or an empty string."""
         self._find_posts(posts)
         self._find_unpublished()
         self._find_other_requests()
@@ -67,14 +73,19 @@ class ClientProtocol:
         return paths
 
     def listed(self, reply: Content) -> set[str]:
-        """Return the channels in a list. An entry may have other texts, and a list of one may look like no list."""
+        """Return the channels in the reply to a `list` request.
+
+        An entry may have other texts too, such as its creator, so only the fields in `list_paths` count if any are
+        known.
+        """
         listed_texts = [
             leaf for leaf in reply.leaves if leaf.is_listed and type(leaf.value) is str and leaf not in reply.times
         ]
         names = {str(leaf.value) for leaf in listed_texts if leaf.path in self.list_paths or not self.list_paths}
         if names:
             return names
-        # The names may be the words of one string, or the keys of one map.
+        # The reply has no list. The names may be the words of one string, or the keys of one map: take all words or
+        # keys beside a known channel.
         names = self.channels & reply.tokens
         word_lists = [words for text in reply.texts if len(words := words_in(text)) > 1 and names.intersection(words)]
         maps = {leaf.path[:depth] for leaf in reply.leaves for depth, key in enumerate(leaf.path) if key in names}
@@ -112,10 +123,12 @@ class ClientProtocol:
                 self.forms[shape] = Form("publish", "published", channel, text)
 
     def _find_unpublished(self) -> None:
-        """Find the requests to publish of which no post was seen, and collect the channels and texts of all."""
+        """Find the requests to publish of which no post was seen. Then collect the channels and texts of all that
+        publish."""
         reply_tokens = {text for answer in _reply_contents(self._exchanges) for text in answer.tokens}
         for shape, published_form in self.forms.items():
-            # A server may publish on the author's name. That does not make the name a channel.
+            # A server may use the author's name as the topic. The field that was taken for the channel then holds user
+            # names, so look for the real channel in another field.
             is_author = not self._values(shape, published_form.channel).isdisjoint(self._first_request_values())
             if (
                 is_author
@@ -125,6 +138,7 @@ class ClientProtocol:
             ):
                 self.forms[shape] = other_form
         for shape in self._shapes_without_form():
+            # A request without any known word is tried only while no other has been found to publish.
             is_named = self._acts_by_name[shape] in ("publish", "direct")
             if (is_named or not (self.forms or self._acts_by_name[shape])) and (
                 form := self._unpublished_form(shape, reply_tokens)
@@ -143,7 +157,8 @@ class ClientProtocol:
                     yield channel.path, text.path
 
     def _own_texts(self, request: Exchange, channel: Leaf) -> list[Leaf]:
-        """Return the texts of a request that are neither its channel nor something that its sender began with."""
+        """Return the texts of a request that could be the chat text: not its channel, and not a value of its sender's
+        first request, such as the user's name."""
         first_request = self._first_requests.get(request.wire.sender)
         first_requests = [first_request] if first_request else list(self._first_requests.values())
         initial_values = {
@@ -161,7 +176,11 @@ class ClientProtocol:
         return not is_common, bool(path) and says("text", path[-1]), max(map(len, self._values(shape, path)), default=0)
 
     def _unpublished_form(self, shape: Shape, reply_tokens: set[str]) -> Form | None:
-        """Recognise a request to publish of which no publication was seen: it repeats a channel, with a text."""
+        """Recognise a request to publish of which no publication was seen, or return None.
+
+        Its channel is a text that also occurs in replies (`reply_tokens`), as in a list of channels. Unless its kind
+        has a word for publishing, it must name that channel `REPEATS_MIN` times, and have another text.
+        """
         group = self._groups[shape]
         named_act = self._acts_by_name[shape]
         leaves = [
@@ -205,6 +224,7 @@ class ClientProtocol:
             if (path := self._introducing_field(shape, reply_tokens)) is not None
         }
         for shape in remaining_shapes:
+            # `is_needed`: this shape is the only one that could list channels, or the only one that could create them.
             self._find_login(shape, is_needed=[shape] in (listing_shapes, list(introduced_paths)))
         self._find_direct()
         for shape in self._shapes_without_form():
@@ -249,6 +269,10 @@ class ClientProtocol:
     def _list_or_create_form(
         self, shape: Shape, listing_shapes: list[Shape], introduced_path: Path | None
     ) -> Form | None:
+        """Return the form of a request that creates a channel, or lists channels or users; None for any other.
+
+        `introduced_path` is the result of `_introducing_field`.
+        """
         group = self._groups[shape]
         named_act = self._acts_by_name[shape]
         if introduced_path is not None and named_act not in ("users", "list"):
@@ -264,7 +288,8 @@ class ClientProtocol:
         return Form(named_act, "named") if named_act in ("users", "list") else None
 
     def _find_unlisted_creation(self, shapes: list[Shape]) -> None:
-        """If nothing else creates channels, the one request that is left does, if it brings a name of its own."""
+        """Find `create` by elimination: no request is known to create channels, just one shape is left, and it has a
+        text that no other request has."""
         if len(shapes) == 1 and all(form.act != "create" for form in self.forms.values()):
             group = self._groups[shapes[0]]
             other_values = {
@@ -280,8 +305,9 @@ class ClientProtocol:
         return all(any(leaf.path == path for leaf in group[0].names) for group in self._groups.values())
 
     def _lists_names(self, shape: Shape) -> bool:
-        """Whether the replies to these requests look like a list of names. A request that itself names a channel does
-        not count: it asks for the channel's history, or joins it."""
+        """Whether the replies to these requests look like a list of names: they have a list, a text such as `a,b,c`, or
+        a text of an earlier request. A request that itself names a channel does not count: it asks for the channel's
+        history, or joins it."""
         for exchange in self._groups[shape]:
             answer = exchange.answer
             if answer is None or any(leaf.value in self.channels for leaf in exchange.names):
@@ -334,6 +360,7 @@ class ClientProtocol:
         return max(group[0].names, key=rank).path if group[0].names else None
 
     def _values(self, shape: Shape, path: Path | None) -> set[str]:
+        """Return the texts that the requests of a shape have in one field."""
         return {str(leaf.value) for exchange in self._groups[shape] for leaf in exchange.names if leaf.path == path}
 
 

@@ -67,9 +67,10 @@ class Content:
         self.counters = [leaf for leaf in leaves if not leaf.is_listed and is_counter(leaf.value)]
         """The values that could be a logical clock."""
         self.structure = frozenset(leaf.path for leaf in leaves if not leaf.is_listed and _is_set(leaf))
-        """The fields that are in use."""
+        """The paths of the fields that have a value, outside lists. Messages of one type usually have the same
+        structure."""
         self.reading: tuple[int, object] | None = None
-        """What a `Meaning` has concluded, with the number of its inference."""
+        """A cache for `Meaning`: the number of its inference, and what it then concluded about this message."""
 
     @cached_property
     def names(self) -> list[Leaf]:
@@ -92,7 +93,7 @@ class Content:
 
 
 class Message:
-    """A message on one connection. A message that a broker or a proxy passes on is a second `Message`."""
+    """A `WireMessage` as the rules of the check use it, with hosts by name. Each hop is a `Message` of its own."""
 
     __slots__ = ("author", "body", "number", "receiver", "sender", "time", "wire")
 
@@ -126,7 +127,7 @@ class Message:
         """Whether all of the content has been decoded, so that what is not in `leaves` is not in the message."""
         leaves = self.leaves
         is_decoded = all(part.codec is not None or part.format == "empty" for part in self.wire.parts)
-        # A single value or a sentence may hold anything, in the group's own way.
+        # A body that is only one value or a sentence may encode further fields in a way that Coreto does not know.
         has_fields = any(leaf.path for leaf in leaves)
         is_opaque = any(isinstance(leaf.value, bytes | dict | list) and leaf.value for leaf in leaves)
         return is_decoded and has_fields and len(leaves) < LEAVES_MAX and not is_opaque
@@ -153,6 +154,7 @@ class Message:
 
 
 def content_of(wire: WireMessage) -> Content:
+    """Return the content of a message. It is computed once, and kept in the payload that all its hops share."""
     payload = wire.payload
     if payload.content is None:
         payload.content = Content(first_hop(wire))
@@ -167,7 +169,8 @@ def first_hop(wire: WireMessage) -> WireMessage:
 
 
 def fields_of(part: Payload) -> object:
-    """Return the value of a frame. A single string, in any format, may have fields as plain text has them."""
+    """Return the value of a frame. If that is one string, split it as plain text: `"login|ana"` in MessagePack is a
+    list too."""
     value = part.value
     if type(value) is str and value:
         # A clock in a frame of its own, such as `b"17"`. Up to 19 digits fit into 64 bits.
@@ -235,6 +238,7 @@ def _is_time_text(text: str) -> bool:
 
 
 def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Leaf], *, is_top: bool = False) -> None:
+    """Append the leaves of `value` to `leaves`. The elements of a list all get the key `[]`."""
     if len(leaves) >= LEAVES_MAX:
         return
     if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:

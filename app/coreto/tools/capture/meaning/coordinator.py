@@ -1,12 +1,18 @@
-"""Infers what servers say to the reference and to each other, and who coordinates.
+"""Infers what the messages of servers are for, and whom they announce as the coordinator.
 
-A server's name is what only it tells the reference. It begins by asking for its *rank*; a *heartbeat* is what it then
-repeats, with its name. Between servers, a *copy* has the clients' data. A request for the *time* is answered with one
-time more than other requests are. A call to an *election* is followed by an announcement. An *announcement* is a
-publication on the topic `servers` that has no data of clients, names one server, and does not keep changing its mind.
+A server's name is a text that it alone sends to the reference. The purposes are recognised like this:
 
-The result is a `Form` for each shape: its purpose, and the reason. That is "named" if only a word says so, and "left"
-if nothing else remained.
+rank            a server's first request to the reference
+heartbeat       the request that it then repeats there, with its name
+servers         its reply lists servers
+copy            a message between servers that has the clients' data
+time            its reply has more times in it than an ordinary reply, which has just a timestamp
+election        a message between servers that is followed by an announcement
+announcement    a publication on the topic of elections, usually `servers`, without clients' data. It names one
+                server; if such publications keep alternating between servers, they are heartbeats instead.
+
+The result is a `Form` for each shape: its purpose, and the reason. The reason is "named" if only a known word suggests
+the purpose, and "left" if it was found by elimination.
 """
 
 from __future__ import annotations
@@ -41,7 +47,7 @@ class Announcement(NamedTuple):
     coordinator: Host | str
     """The text in the message, if no host is known by that name."""
     how: str
-    """named or sender."""
+    """`named` if the message names the coordinator; `sender` if it names nobody, so that its sender is meant."""
 
     @property
     def name(self) -> str:
@@ -58,7 +64,8 @@ class Announcement(NamedTuple):
 def server_names(
     hosts: Iterable[Host], reference_requests: Sequence[Exchange], reassigned_addresses: Collection[str] = ()
 ) -> dict[str, Host]:
-    """Return the server for each name that it has in messages. An address that has changed hands names none."""
+    """Return the server for each text that may stand for one in a message: the name that it sends to the reference, its
+    host name, and its address, unless several hosts have had that address."""
     servers = [host for host in hosts if host.role == "server"]
     aliases = Counter(host.alias for host in servers)
     hosts_by_name = _registered_names(reference_requests) | {
@@ -85,6 +92,7 @@ def _registered_names(reference_requests: Sequence[Exchange]) -> dict[str, Host]
     for server, first_request in first_requests.items():
         for text in first_request.content.texts:
             senders = senders_by_text[text]
+            # A random identifier that was sent only once is the id of a request, and no name.
             if list(senders) == [server] and (senders[server] > 1 or not is_identifier(text)):
                 names[text] = server
     return names
@@ -198,6 +206,8 @@ class ServerProtocol:
             self.forms[shape] = Form("heartbeat", "repeats" if repeats[shape] >= REPEATS_MIN else "named")
 
     def _may_be_heartbeat(self, shape: Shape, repeats: int) -> bool:
+        """Whether requests to the reference may be heartbeats. Those that already have a purpose must be repeated with
+        the sender's name, as when a server asks for its rank periodically."""
         group = self._groups[shape]
         has_name = any(exchange.wire.sender in self.servers_in(exchange.content) for exchange in group[:REPEATS_MIN])
         if shape in self.forms:
@@ -214,7 +224,11 @@ class ServerProtocol:
     # The topic of elections.
 
     def _find_announcements(self, shapes: list[Shape]) -> None:
-        """Sort the publications on the topic of elections. `ranks` scores those that may be announcements."""
+        """Find the purposes of the publications on the topic of elections.
+
+        `ranks` scores the shapes that may be announcements (see `_choose_announcements`); these are not the ranks of
+        servers.
+        """
         ranks = {}
         for shape in shapes:
             group = self._groups[shape]
@@ -250,6 +264,7 @@ class ServerProtocol:
             self.forms[shape] = Form("announcement", reason) if shape in best_shapes else Form("election", "left")
 
     def _words(self, exchange: Exchange) -> list[str]:
+        """Return the kind of a message, and the words in its texts other than the names of servers."""
         texts = [word for leaf in exchange.content.names for word in words_in(str(leaf.value))]
         return [exchange.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
 
@@ -258,11 +273,10 @@ class ServerProtocol:
         first = group[0]
         words = self._words(group[0])
         is_announcement = any(says("announcement", word) for word in words)
-        # Each guess has a message as its example. `test_inference.py` and `test_meaning.py` hold most of them.
-        # `{"x": ["alfa", "beta"]}` names several servers, so it is a list.
+        # Each case below has an example. `{"x": ["alfa", "beta"]}` names several servers, so it is a list.
         if not any(self.announced_coordinator(exchange.wire, exchange.content) for exchange in group):
             return Form("servers", "lists")
-        # Each server publishes its own name again and again (`AliveOnTopic` in the check's tests).
+        # Each server publishes its own name again and again, as a sign of life.
         if not is_announcement and self._keeps_alternating(group):
             if any(says("time request", word) for word in words):
                 return Form("time", "repeats")
@@ -283,7 +297,11 @@ class ServerProtocol:
         return Form("", "named") if is_chat else None
 
     def _keeps_alternating(self, group: list[Exchange]) -> bool:
-        """Whether publications keep naming another server. Announcements do so too, but only when a server starts."""
+        """Whether most of these publications name another server than the one before, as heartbeats of several servers
+        do.
+
+        Real announcements also alternate while servers start, so those soon after a request for a rank are left out.
+        """
         starts = self._times_of("rank")
         steady_exchanges = [
             exchange
@@ -296,7 +314,8 @@ class ServerProtocol:
             for exchange in steady_exchanges
             if count_by_connection[exchange.wire.connection] >= REPEATS_MIN
         ]
-        # While the other servers are down, a sign of life keeps naming the same one.
+        # The beginning of the series is also tested alone: once the other servers are down, the heartbeats all name the
+        # same one.
         return len(announced_servers) >= ALTERNATING_MIN and any(
             2 * sum(previous != following for previous, following in pairwise(series)) > len(series)
             for series in (announced_servers, announced_servers[: 2 * ALTERNATING_MIN])
@@ -313,6 +332,7 @@ class ServerProtocol:
     # Between servers.
 
     def _find_peer_requests(self, shapes: list[Shape], usual_time_count: int) -> None:
+        """Find the purposes of the messages that servers send directly to each other."""
         announcement_times = self._times_of("announcement")
         recurring_counts = {}
         for shape in shapes:
@@ -323,8 +343,8 @@ class ServerProtocol:
                 any(0 <= time - exchange.wire.time < ANNOUNCED_SECONDS for time in announcement_times)
                 for exchange in group
             )
-            # In order: what content or name show; a time under a name such as `sync`; mostly followed by an
-            # announcement. If none asks for the time, the most frequent of the rest that gets a time does.
+            # The evidence, strongest first: the content or a known word; a time in the reply to a kind such as `sync`;
+            # an announcement that usually follows.
             if form := self._form_by_content(group, answers, tells_time=time_count > usual_time_count):
                 self.forms[shape] = form
             elif time_count and group[0].is_called("synchronise"):
@@ -334,10 +354,13 @@ class ServerProtocol:
                 self.forms[shape] = Form("election", "is announced")
             elif time_count and len(group) > 1:
                 recurring_counts[shape] = len(group)
+        # If no request for the time was found, take the most frequent of the rest whose reply has a time.
         if recurring_counts and all(self.forms[shape].act != "time" for shape in shapes if shape in self.forms):
             self.forms[max(recurring_counts, key=recurring_counts.__getitem__)] = Form("time", "left")
 
     def _form_by_content(self, group: list[Exchange], answers: list[Content], *, tells_time: bool) -> Form | None:
+        """Return the form that a message's content or kind shows, or None. `tells_time`: its replies have more times
+        than usual."""
         first = group[0]
         # `{"type": "clock"}`
         if first.is_called("time request"):
@@ -360,3 +383,4 @@ _FORMS_BY_CONCEPT = (
     (Form("copy", "named"), ("copy",)),
     (Form("election", "named"), ("step of an election",)),
 )
+"""For a publication on the topic of elections: each form, with the concepts of `words` that suggest it."""

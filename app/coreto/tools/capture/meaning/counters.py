@@ -1,8 +1,11 @@
-"""Tells a logical clock without a name from the other numbers in a message, such as that of the request.
+"""Finds the logical clock among the numbers of a message, if neither its name nor Lamport's rule identifies it.
 
 In a format such as Protobuf without a schema, a message may be `{1: "ana", 2: 17, 3: 240}`. The clock is the number
 that *rises* from one message of a host to the next. If several do, it is not the one that the reply *echoes*, which is
 a request's id, but the one that the reply *follows* with a slightly higher value.
+
+`lamport` chooses one field for each route. The choice here is finer, for each class of messages, and `Meaning.clock`
+combines the two.
 """
 
 from __future__ import annotations
@@ -62,7 +65,8 @@ class Counters:
         return candidates[0] if is_only and self._may_rise(message_class, candidates[0]) else None
 
     def _may_rise(self, message_class: _MessageClass, leaf: Leaf) -> bool:
-        """Whether a message's only number could be a clock. One that never rises may be the server's own number."""
+        """Whether a message's only number could be a clock: the same field rises in other messages; or some other field
+        does, and this one has no name and was not seen to stay constant, as a server's own number would."""
         if any(leaf.path in paths for paths in self.rising.values()):
             return True
         return bool(self.rising) and leaf.key.isdigit() and (message_class, leaf.path) not in self._constant
@@ -95,7 +99,7 @@ def _echoed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
             content = content_of(wire)
             values = [leaf.value for leaf in content_of(other).counters]
             for leaf in content.counters:
-                # So more than four in five must be echoed.
+                # The sum is positive if more than four in five are echoed.
                 echoes[_class_of(wire, content), leaf.path] += 1 if leaf.value in values else -4
     return {field for field, count in echoes.items() if count > 0}
 
@@ -108,7 +112,7 @@ def _followed_numbers(sample: Sequence[Exchange]) -> set[_Field]:
         for leaf in exchange.content.counters:
             # The reply to 17 has 18 by the course's rule, or 19 if the receipt adds 1 too.
             is_followed = isinstance(leaf.value, int) and (leaf.value + 1 in values or leaf.value + 2 in values)
-            # So more than one in three must be followed.
+            # The sum is positive if more than one in three is followed.
             votes[_class_of(exchange.wire, exchange.content), leaf.path] += 2 if is_followed else -1
     return {field for field, count in votes.items() if count > 0}
 

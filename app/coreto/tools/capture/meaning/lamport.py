@@ -22,14 +22,15 @@ from coreto.tools.capture.meaning.words import names_logical_clock, says
 
 SAMPLE_MAX = 4000
 SAMPLE_PER_ROUTE_MAX = 500
-"""Maximum messages from which the field is inferred."""
+"""Maximum messages from which the field is inferred: in all, and of one route."""
 CANDIDATES_MAX = 8
 RISING_SHARE = 0.7
 """Minimum share of the changes of a value that are rises; restarts and threads cause the others."""
 FOLLOWED_MIN = 3
 """How often rule IR2 must be seen at work, for a field without the name of a clock."""
 OVERTAKEN_MAX = 5
-"""A thread may send its message when the clock of its host is this much further on."""
+"""A value may be this much below its host's previous one and still come from the same clock: threads overtake each
+other."""
 STEP_MAX = 200
 """A field that usually rises by more than this from message to message is a time or an amount."""
 
@@ -61,11 +62,14 @@ class LamportField:
         self.field: str | None = None if corrected_field is None else (key_of(corrected_field) or None)
         """The key of the field; of the most frequent one if there are several."""
         self.reason = "none" if corrected_field is None else "corrected"
+        """Why this field: `follows` (it obeys rule IR2), `named` (only its name says so), `corrected`, or `none`."""
         self.was_found = False
         """Whether any message had the field."""
         self.skip = 0
-        """How many of the next messages are in the sample already."""
+        """The number of offered messages that are ignored, because an earlier reading of the same capture has sampled
+        them."""
         self.offered = 0
+        """The number of messages that `add` has got in this reading."""
         self._choice: KeysByRoute = {"": (self.field,)} if self.field else {}
         self._samples: list[_Sample] = []
         self._count_by_route: Counter[str] = Counter()
@@ -84,16 +88,18 @@ class LamportField:
         return None
 
     def is_above(self, earlier: Payload, later: Payload, later_stamp: Stamp) -> bool:
-        """Whether the Lamport value of `earlier` is greater than that of `later`.
+        """Whether the Lamport value of `earlier` is certainly greater than `later_stamp`, that of `later`.
 
-        A value that is nested deeper than the other one belongs to a quoted message, and does not count. The course's
-        envelope `data` is no quotation.
+        The answer is no if the two fields are nested to different depths: the deeper one may belong to a message that
+        is only quoted, as in a history. The field `data`, in which the course's messages have their values, is not
+        counted as a level.
         """
         earlier_stamp = self.read(earlier)
         if earlier_stamp is None or earlier_stamp.value <= later_stamp.value:
             return False
         are_lists = type(earlier.value) is type(later.value) is list and self.reason != "corrected"
-        # Lists of different lengths may have their clocks at different places, so no choice of numbers may rise.
+        # Lists of different lengths may have their clocks at different positions. So every number of the earlier list
+        # must be greater than every number of the later one.
         if are_lists and len(earlier.value) != len(later.value):
             return min(earlier.numbers.values()) > max(later.numbers.values())
         return _depth_of(earlier_stamp.key, earlier) == _depth_of(later_stamp.key, later)
@@ -172,6 +178,7 @@ def _test_receive_rule(
         read_stamp = _stamp_in(choice, sample.route_before, sample.numbers_before)
         if own_stamp is None:
             continue
+        # The rule shows only if the sender has read a value above its own last one.
         if read_stamp is not None and read_stamp.value > last_values.get(sample.sender, 0):
             counts = followed if own_stamp.value > read_stamp.value else broken
             counts[sample.route, own_stamp.key] += 1
@@ -180,7 +187,7 @@ def _test_receive_rule(
 
 
 def _support(samples: list[_Sample], choice: KeysByRoute) -> int:
-    """Return how much speaks for a choice; it is enough from `FOLLOWED_MIN` on."""
+    """Return a score for a choice: how often it follows rule IR2, less twice how often it breaks it."""
     followed, broken = _test_receive_rule(samples, choice)
     return followed.total() - 2 * broken.total()
 
@@ -228,7 +235,8 @@ def _with_key_first(key: str, keys: tuple[str, ...]) -> tuple[str, ...]:
 def _fields_that_rise_together(
     samples: list[_Sample], choice: KeysByRoute, route: str, keys: tuple[str, ...]
 ) -> tuple[str, ...]:
-    """Return the keys whose values rise together with those that their senders send on the other routes."""
+    """Return those of a route's keys that seem to be the sender's one clock: their values rarely fall behind the last
+    value that it has sent on any route."""
     scores: Counter[str] = Counter()
     last_values: dict[object, int] = {}
     for sample in samples:

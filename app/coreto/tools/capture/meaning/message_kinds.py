@@ -1,10 +1,10 @@
 """Infers which field says what a message is for, and sorts messages into shapes.
 
-The kind is a field that nearly all messages on a route have, with few values, which are neither the name of the sender
-nor a count, and which predict what other fields there are. Messages without such a field, as with a `oneof`, differ in
-the fields that they have.
+In `{"op": "login", "user": "ana"}`, the kind is `login`, but each program chooses its own key for it. So the field is
+recognised by its behaviour: nearly all messages to one destination have it, it has few values, these are neither the
+sender's name nor a count, and each value predicts which other fields there are.
 
-In `{"op": "login", "user": "ana"}`, the *kind* is `login`.
+Messages without such a field, as with a `oneof` of Protobuf, are sorted by their *structure*: the set of their fields.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ COUNTED_MIN = 4
 """A number that has risen in each of so many messages of a sender is a count. An enum may do so for the first few."""
 
 Lane = Literal["client", "reference", "peer", "topic", "post", ""]
-"""Where a message goes: from a client, to the reference, between servers, to the topic of elections, to any other."""
+"""Where a message goes. `client`: from a client. `reference`: to the reference. `peer`: between servers. `topic`: to
+the topic of elections. `post`: to any other topic. An empty string: none of these."""
 
 
 class Shape(NamedTuple):
@@ -38,7 +39,7 @@ class Shape(NamedTuple):
 
     lane: Lane
     name: str
-    """Names the kind in the reading, and in corrections."""
+    """Such as `client/login`, or `client/#3fa2c` with a hash of the structure. The user's corrections refer to it."""
 
 
 @dataclass(eq=False, slots=True)
@@ -82,14 +83,14 @@ Groups = dict[Shape, list[Exchange]]
 
 def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
     """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
-    sample = [
-        exchange for exchange in sample if exchange.wire.sender.name != VISITOR
-    ] or sample  # it speaks for several clients
+    # Coreto's visitor is left out: it sends the names of several clients, which would look like kinds.
+    sample = [exchange for exchange in sample if exchange.wire.sender.name != VISITOR] or sample
+    # For each field, its *rows*: the messages that have it, each with its value.
     values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
     for exchange in sample:
         for leaf in (*exchange.content.names, *exchange.content.counters):
             values[leaf.path].append((exchange, leaf.value))
-    # A kind stays the same if one program forgets its timestamp.
+    # Timestamps are left out of the structures, so that a message that forgets its timestamp is no new type.
     time_paths = {leaf.path for exchange in sample for leaf in exchange.content.times}
     structures = {exchange.content.structure - time_paths for exchange in sample}
     scores = {}
@@ -98,14 +99,15 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
         covered_structures = {exchange.content.structure - time_paths for exchange, _value in rows}
         is_named = bool(path) and says("kind", path[-1])
         first_exchange, _value = rows[0]
-        may_lack = first_exchange.wire.format == "protobuf"  # it leaves out the first value of an enum
+        # Protobuf leaves out an enum that has its first value, so one structure may lack the field.
+        may_lack = first_exchange.wire.format == "protobuf"
         # A `text` has too many values to be the kind, and a `channel` is missing from the login.
         if len(distinct_values) > KINDS_MAX or len(covered_structures) < max(
             len(structures) - may_lack, min(len(structures), 2)
         ):
             continue
         if _is_constant_for_each_sender(rows):
-            continue  # its name or its rank
+            continue  # it is the sender's name or rank
         if is_named or (_could_be_kinds(path, distinct_values, len(rows), names) and not _is_count(rows)):
             pairs = {(exchange.content.structure - time_paths, value) for exchange, value in rows}
             # Best is the field that most structures have; then one with a key such as `type`; then the one whose value
@@ -121,13 +123,17 @@ def _is_constant_for_each_sender(rows: Sequence[tuple[Exchange, object]]) -> boo
 
 
 def is_epoch(sample: Sequence[Exchange], path: Path) -> bool:
-    """Whether a field is a number that never returns to an earlier value, as a kind would."""
+    """Whether a field is a number that never falls in the sample. That is an epoch or a round, because a kind would
+    return to earlier values."""
     values = [value for exchange in sample if isinstance(value := exchange.content.fields.get(path), int)]
     return bool(values) and values == sorted(values) and not says("kind", "".join(path[-1:]))
 
 
 def has_kinds(sample: Sequence[Exchange], path: Path, names: Collection[str]) -> bool:
-    """Whether a field that holds the kind elsewhere can do so here, where each sender has used only one kind so far."""
+    """Whether the field `path`, which holds the kind for another destination, may do so in this sample too.
+
+    It covers the case that `kind_field` rejects: each sender has sent only one value so far, and none is in `names`.
+    """
     rows = {
         (exchange.wire.sender, leaf.value)
         for exchange in sample
@@ -142,6 +148,7 @@ def has_kinds(sample: Sequence[Exchange], path: Path, names: Collection[str]) ->
 
 
 def _could_be_kinds(path: Path, values: set[object], count: int, names: Collection[str]) -> bool:
+    """Whether the values of a field, seen in `count` messages, are short texts, or small numbers that repeat."""
     if all(isinstance(value, str) for value in values):
         return all(len(str(value)) <= WORD_MAX and value not in names for value in values)
     is_small = all(isinstance(value, int) and value < NUMBER_MAX for value in values)
@@ -166,6 +173,7 @@ def field_called(sample: Sequence[Exchange], name: str | int) -> Path | None:
 
 
 def kind_of(wire: WireMessage, path: Path | None) -> str:
+    """Return the kind of a message: the value of the field `path`, or else the word that its decoding has suggested."""
     value = None if path is None else content_of(wire).fields.get(path)
     if type(value) in (str, int) and value != "":
         return str(value)[:WORD_MAX]

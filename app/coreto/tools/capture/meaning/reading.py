@@ -48,15 +48,18 @@ from coreto.tools.capture.message import WireMessage
 
 OF_A_KIND_MAX = 16
 OF_A_RARE_KIND_MAX = 150
-"""Messages in the sample for each host and kind. What servers ask and announce is rare, and changes late in a run."""
+"""Maximum messages in the sample for each host and kind. The second limit is for the messages between servers and on
+the topic of elections, where the telling ones, such as those after a kill, come late in a run."""
 SAMPLE_MAX = 6_000
 KINDS_MAX = 2_000
 SAMPLED_BYTES_MAX = 16 << 10
 NEW_KIND_MAX = 3
 GROWTH_FACTOR = 1.4
-"""The sample is read again if a kind has this many messages or fewer, or else if it has grown by this factor."""
+"""The inference is repeated for each of the first `NEW_KIND_MAX` messages of a kind, and whenever the sample has grown
+by this factor."""
 EAGER_MAX = 30_000
-"""After inferences from this many messages in all, only growth counts."""
+"""Limits the work. Once all inferences together have read this many messages, only the sample's growth causes
+another."""
 RECENT_MESSAGES = 50
 """A reply makes the sample stale only if its request is among this many of the latest messages."""
 
@@ -84,18 +87,23 @@ class Meaning:
         self._lamport = lamport
         self._corrections = corrections
         self._sample: dict[int, Exchange] = {}
+        """The sampled messages, by their number."""
         self._counts: dict[Hashable, int] = {}
+        """The number of sampled messages for each `_sampling_key`."""
         self._last_number = self._inferred_from = self._messages_inferred_from = 0
         self._has_new_samples = False
         self._roles: list[tuple[str, str, str]] = []
         self._kind_paths: dict[Lane, Path | None] = {}
         self._usual_kind_path: Path | None = None
+        """The field of the kind, for `_sampling_key`; None if it is unknown, or if `Payload.kind` has the kind
+        already."""
         self._client_protocol = ClientProtocol({}, ())
         self._server_protocol = ServerProtocol({}, {}, (), 1, "")
         self._forms: dict[Shape, Form] = {}
         self._counters = Counters(())
         self._client_kinds: set[str] = set()
         self._at_several_ports: set[Shape] = set()
+        """The shapes that one server receives from its peers at more than one port."""
 
     # Learning.
 
@@ -167,7 +175,7 @@ class Meaning:
             for exchange in lanes["client"]
             if (answer := exchange.answer)
         ]
-        # A bot may chat a word of the protocol, such as "ok".
+        # Texts that are a single word are left out: a bot may send a word of the protocol, such as "ok", as chat.
         client_data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
         # 3. Infer the servers' messages; those with the clients' data are replication.
         coordinator_key = key_of(self._corrections.coordinator_field)
@@ -261,7 +269,8 @@ class Meaning:
         return groups
 
     def _kind_of(self, lane: Lane, wire: WireMessage) -> str:
-        """Return a message's kind. A client may write that of some requests under another key."""
+        """Return a message's kind. If a client's request lacks the usual field, take any text in it that is the kind of
+        other requests."""
         kind = kind_of(wire, self._kind_paths.get(lane))
         if kind or lane != "client":
             return kind
@@ -285,6 +294,7 @@ class Meaning:
     # What a message is.
 
     def lane(self, wire: WireMessage) -> Lane:
+        """Return where a message goes (see `Lane`). A reply has the lane of its request."""
         if wire.pattern == "publication":
             return "topic" if wire.topic.startswith(self.topic) else "post"
         wire = first_hop(wire.request or wire)
@@ -326,6 +336,8 @@ class Meaning:
         return self._classify(wire).form
 
     def _classify(self, wire: WireMessage) -> _Classification:
+        """Return the kind, shape and form of a message, or of the request that it answers. The result is kept in the
+        message's content until the next inference."""
         if self.is_stale:
             self.infer()
         wire = first_hop(wire.request or wire)
@@ -336,7 +348,7 @@ class Meaning:
             shape = self._shape_of(lane, kind, wire)
             form = self._form_on_topic(wire, kind, shape) if lane == "post" else self._forms.get(shape, _UNKNOWN)
             classification = _Classification(kind, shape, form)
-            if not lane:  # it may yet turn out to be a request
+            if not lane:  # not kept, because the message may yet turn out to be a request
                 return classification
             content.reading = self.inferences, classification
         return content.reading[1]  # type: ignore[return-value]
@@ -397,7 +409,11 @@ class Meaning:
         return host.name if host else ""
 
     def time(self, wire: WireMessage) -> float | None:
-        """Return the time that a message tells, in Unix seconds: its timestamp, unless it has a second time."""
+        """Return the time in a message, in Unix seconds, or None.
+
+        The reply to a request for the time may have several. Then prefer one that the request has neither as a value
+        nor as a field, because the others are an echo or the ordinary timestamp.
+        """
         times = [leaf for leaf in content_of(wire).times if not leaf.is_listed]
         if wire.request is not None and self.act(wire) == "time":
             request_fields = content_of(wire.request).fields
@@ -439,12 +455,12 @@ class Meaning:
         return candidates[0] if is_first or self.act(reply) == "rank" else None
 
     def is_refusal(self, reply: WireMessage) -> bool:
-        """Whether a reply says in words that its request failed. What it has brought about says more."""
+        """Whether the words of a reply say that its request failed. The effects of the request are not considered."""
         status = status_of((leaf.key, leaf.value) for leaf in content_of(reply).leaves if not leaf.is_listed)
         return status is not None and status.is_success is False
 
     def revises_clock(self, wire: WireMessage) -> bool:
-        """Whether `clock` finds another number than the quick choice on which the tap's findings rest."""
+        """Whether `clock` finds another number in a message than `LamportField`, on which the tap's findings rest."""
         quick_stamp = self._lamport.read(wire.payload)
         leaf = self.clock(wire)
         return quick_stamp is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick_stamp.value

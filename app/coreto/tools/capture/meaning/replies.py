@@ -1,4 +1,7 @@
-"""Reads from its words whether a reply reports success: for the tap, and for the checks of programs and systems."""
+"""Decides from the words of a reply whether it reports success, as in `{"status": "ok"}` or `{"erro": "..."}`.
+
+The tap and the checks of programs and systems all use this. The words are those of `words`.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +41,7 @@ def _from_status_field(key: str, value: object) -> Status | None:
         return None
     word = str(value)
     if says("refusal", word) or says("negation", word):
+        # "no error" contains a word of refusal, but means success.
         return Status(word, says("no error", word))
     return Status(word, says("success", word) or None)
 

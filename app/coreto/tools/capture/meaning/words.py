@@ -1,5 +1,9 @@
-"""The one table of words that groups use, in English and Portuguese. Behaviour decides what a message or a field is
-for; a word only breaks a tie, or stands in while there is no behaviour to go by."""
+"""The one table of the words that students' programs use, in English and Portuguese.
+
+Each *concept*, such as "login", has a regular expression, and `says("login", "user_signin")` tests a text for it. What
+a message or a field is for is inferred from behaviour wherever possible. A word only breaks a tie, or decides while no
+telling behaviour has been seen.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +35,13 @@ KIND_KEYS = (
     "comando",
     "funcao",
 )
+"""The keys under which programs write the kind of a message, in the order in which they are tried."""
 DIRECTIONS = ("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta")
 """Kinds that say only which way a message goes."""
 _PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
 
 LIST_REQUESTS = ("list", "listar", "list_servers", "lista", "listar_servidores", "servers", "get_list", "get_servers")
-"""What a reference may call the request for its list, if no server ever sends it."""
+"""The kinds that the check tries when it asks a reference for its list of servers, and has seen no server do so."""
 
 _TRAFFIC_WORDS = {
     # Kinds of requests.
@@ -127,8 +132,10 @@ _FRAGMENTS = {
     # Folders into which one group divides its work.
     "piece of a project": r"^((parte?|pt)[-_ ]?\d+|cliente?|server|servidor|reference|refer[eê]ncia|src)$",
 }
+"""These match anywhere in a text."""
 
 _WORD_START = r"(?:(?<![^\W\d_])|(?=[\W_])|(?-i:(?<=[a-z])(?=[A-Z])|(?=[A-Z][a-z])))"
+"""Matches where a word begins: after anything but a letter, at a sign, or at a capital as in `getRank`."""
 WORDS = {concept: f"{_WORD_START}(?:{words})" for concept, words in _TRAFFIC_WORDS.items()} | _FRAGMENTS
 _PATTERNS = {concept: re.compile(pattern, re.IGNORECASE) for concept, pattern in WORDS.items()}
 
