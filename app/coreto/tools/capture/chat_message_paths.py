@@ -1,10 +1,11 @@
-"""Follows each chat message from its client to the servers that get it, or a copy of it.
+"""Follows each chat message (a *post*) from its client to the servers, so that a diagram can show who has it.
 
-A message to a server carries an earlier post if it has the post's text, and no other purpose is known. Bots repeat
-their texts, so a text that occurs n times stands for the latest n posts with that text that the server has not yet got
-in this way.
+A server gets a post in the client's request, or later in a copy from another server, or in a publication. Such a later
+message counts as carrying the post if it contains the post's text. Bots repeat their texts, so the text alone may fit
+several posts: `_posts_carried_by` chooses among them.
 
-A *route* is the way in which a post reaches a server: the pattern, the kind and the port of the message.
+A *route* is the way in which a post reaches a server: the pattern, the kind and the port of the message, such as
+`request sync 5560`. The same post may reach a server on several routes.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ class _Post:
     channel: str
     text: str
     routes_by_server: dict[Host, set[str]] = field(default_factory=dict)
-    """The kinds of messages in which each server has got it."""
+    """The routes on which each server has received it."""
 
 
 class Posts:
@@ -49,15 +50,18 @@ class Posts:
         self._by_text: dict[str, deque[_Post]] = {}
 
     def add(self, request: WireMessage, channel: str, text: str) -> None:
+        """Begin to follow the post that a client's request publishes. The post has the id of that request."""
         post = self._by_id[request.id] = _Post(request.id, channel, text[:TEXT_MAX])
         self._by_text.setdefault(post.text, deque(maxlen=SAME_TEXT_MAX)).append(post)
         if len(self._by_id) > POSTS_MAX:
             oldest = self._by_id.pop(next(iter(self._by_id)))
+            # If it is also the newest post with its text, no followed post has that text any more.
             if self._by_text[oldest.text][-1] is oldest:
                 del self._by_text[oldest.text]
 
     def deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
-        """Note the request, a copy or a publication that reaches a server. Return the posts that are new to it."""
+        """Record which posts a message brings to its receiver, a server. Return the ids of those that the server did
+        not have. `is_request`: the purpose of the message is to publish or to send a direct message."""
         route = f"{hop.pattern} {hop.kind} {hop.port}"
         if own_post := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
             carried_posts = [own_post]
@@ -71,8 +75,12 @@ class Posts:
         return new_post_ids
 
     def _posts_carried_by(self, hop: WireMessage, route: str) -> Iterator[_Post]:
-        """Yield the posts that a copy or a publication brings. If bots sent "oi" as the posts 1, 2 and 3, and a server
-        has got 1 in this way, a snapshot with two "oi" brings it 2 and 3."""
+        """Yield the posts that a copy or a publication brings.
+
+        A text that occurs n times stands for the latest n posts with that text that the server has not yet received on
+        this route. If bots sent "oi" as the posts 1, 2 and 3, and a snapshot has brought 1, then a snapshot with two
+        "oi" brings 2 and 3.
+        """
         counts = _text_counts(hop)
         for text, count in self._posted_texts(counts).items():
             # Each step narrows the candidates. The first two are skipped if they would leave none.

@@ -37,12 +37,13 @@ RECENT_BYTES_MAX = 2 << 20
 FORWARDED_SECONDS = 60.0
 """A broker may hold a request until a server connects. The same bytes after this long are a new message."""
 HOPS_MAX = 4
+"""Maximum hops of one message; the same bytes on a further connection count as a new message."""
 LEADING_FRAMES_MAX = 16
 """Maximum frames before the body that are decoded."""
 FURTHER_REPLY_SECONDS = 5.0
 """A further reply to the same request follows the previous one within this time."""
 POSSIBLE_REQUESTS_MAX = 64
-"""Maximum messages of one connection that wait to turn out requests."""
+"""Maximum entries in `Direction.possible_requests`."""
 EARLY_MESSAGES_MAX = 1000
 EARLY_BYTES_MAX = 4 << 20
 """Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
@@ -54,12 +55,13 @@ _SUBSCRIBING = ("SUB", "XSUB")
 _ROUTED = ("REQ", "REP", "DEALER", "ROUTER")
 _DELIMITER = (b"",)
 _STRICT = ("REQ", "REP")
+"""The socket types that must alternate between requests and replies."""
 _NO_PAYLOAD = Payload("empty", "")
 _SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("empty", "", "cancel")}
 
 
 class Observer(Protocol):
-    """Gets the messages, and what happens to connections."""
+    """Gets the messages, and what happens to connections. `Tap` and `SocketSurvey` implement it."""
 
     def on_message(self, message: WireMessage, direction: Direction) -> None: ...
 
@@ -77,7 +79,8 @@ class HostDirectory(Protocol):
     """Knows who is at the end of a connection."""
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
-        """`connection` is its number, or 0 for the end that listens."""
+        """Return the host at one end of a connection. `connection` is the connection's number for the end that
+        connects, and 0 for the end that listens."""
 
     def link(self, host: Host, link: Link) -> None: ...
 
@@ -114,9 +117,11 @@ class Direction:
         self.stream = stream
         self.socket = stream.zmtp.socket
         self.listens = _listens(stream)
+        """Whether the sender is the end that listens."""
         self.sender = hosts.at(write_address(source), source_port, 0 if self.listens else stream.number)
         self.receiver = hosts.at(write_address(target), target_port, stream.number if self.listens else 0)
         self.port = source_port if self.listens else target_port
+        """The port of the end that listens."""
         self.model = models.open(stream, self.sender, self.receiver, listens=self.listens)
         """The socket of the sender."""
         self.route = f"{self.socket}:{self.port}"
@@ -131,7 +136,8 @@ class Direction:
         self.last_stamped: Payload | None = None
         """The latest message of the sender itself that had a Lamport value."""
         self.is_lost: bool | None = None
-        """Whether bytes of the connection could not be read; None as long as more may come."""
+        """Whether a part of the connection is unknown: bytes could not be read, or an open request was forgotten. While
+        it is None, `is_whole` asks the stream."""
 
     def open_until(self, now: float) -> float:
         return self.stream.ended if self.stream.is_ended else now
@@ -144,7 +150,7 @@ class Direction:
 
 
 class Conversations:
-    """Listens to the TCP connections, and passes messages to the observer."""
+    """Gets the frames of all TCP connections (see `ConnectionListener`), and passes messages to the observer."""
 
     def __init__(
         self, hosts: HostDirectory, protobuf: Protobuf, only_format: str, observer: Observer, now: Callable[[], float]
@@ -159,10 +165,13 @@ class Conversations:
         self._models = SocketModels()
         self._directions: dict[Stream, Direction] = {}
         self._early_messages: dict[Stream, list[tuple[float, list[bytes], int]]] = {}
+        """The time, frames and size of each message that came before both socket types of its connection were known."""
         self._early_bytes = 0
         self._waiting_bytes = 0
+        """The size of the open requests. None counts for more than a quarter of the limit, so that one huge request
+        cannot displace all others."""
         # The messages that may yet be forwarded, by receiver and content. When the first table is full, it replaces the
-        # second.
+        # second and begins empty. That limits the memory without removing messages one by one.
         self._recent_messages: dict[tuple[object, bytes], WireMessage] = {}
         self._older_messages: dict[tuple[object, bytes], WireMessage] = {}
         self._recent_bytes = 0
@@ -220,6 +229,7 @@ class Conversations:
             self._open_connection(next(iter(self._early_messages)))
 
     def _open_connection(self, stream: Stream) -> None:
+        """Make both directions of a connection, record it at its hosts, and handle the messages that came early."""
         forward = Direction(stream, self._hosts, self._models)
         backward = Direction(stream.reverse, self._hosts, self._models)
         forward.reverse = backward
@@ -301,7 +311,7 @@ class Conversations:
             self._decode_leading(message)
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
-            # The first of several frames, or the first field of a message without names, usually says what it is for.
+            # The kind is usually the first of several frames, or field 1 of a message whose fields have only numbers.
             has_numbers = payload.format in ("protobuf", "pickle") and type(payload.value) is dict
             if len(frames) > 1:
                 first_field = write_word(frames[0])
@@ -320,6 +330,8 @@ class Conversations:
         message.pattern = "publication"
         message.topic = write_word(topic)
         content = topic + message.body
+        # Only a proxy forwards publications. So the origin is looked for only if the sender could be a proxy, and the
+        # message is remembered only if the receiver could be one.
         if direction.listens or direction.socket == "XPUB" or direction.sender.only_relays:
             message.origin = self._find_origin(message, content)
         if not direction.listens or message.receiver_socket == "XSUB" or direction.receiver.only_relays:
@@ -336,6 +348,8 @@ class Conversations:
             message.envelope = () if frames[0] else _DELIMITER
         elif b"" in frames[:-1]:
             message.envelope = tuple(frames[: frames.index(b"") + 1])
+        # A forwarded request is recognised by its bytes. Otherwise a REQ or REP socket at either end decides the
+        # pattern. Only between DEALER and ROUTER must it be guessed.
         if origin is not None and socket != "REP" and _forwards_request(message, origin, direction):
             self._classify_forwarded_request(message, origin, direction)
         elif socket in _STRICT or peer_socket in _STRICT:
@@ -360,7 +374,8 @@ class Conversations:
             message.envelope = tuple(message.frames[: -len(origin.parts)])
         if message.receiver_socket != "REP" and direction.socket == "ROUTER":
             direction.receiver.brokers.add((direction.sender, direction.port))
-            while direction.reverse.open_requests:  # it has asked for work, and this is the answer
+            # The receiver is a worker. What it has sent before, such as READY, asked for work and gets no other reply.
+            while direction.reverse.open_requests:
                 self._pop_open_request(direction.reverse, next(iter(direction.reverse.open_requests)))
 
     def _classify_between_dealer_and_router(self, message: WireMessage, direction: Direction) -> None:
@@ -394,6 +409,7 @@ class Conversations:
         if message.envelope:
             possible_envelopes = [message.envelope]
         else:
+            # Without an empty frame, the end of the envelope is not marked: try the first two frames, one, and none.
             possible_envelopes = [tuple(frames[:-1][:length]) for length in (2, 1, 0)]
         for envelope in possible_envelopes:
             if (requests := request_direction.open_requests.get(envelope)) is not None:
@@ -419,6 +435,7 @@ class Conversations:
             return request
         host = router.sender
         turns = host.turns.get(direction.port) or host.turns.setdefault(direction.port, TurnCounts())
+        # From the DEALER: a request if the ROUTER usually answers and no earlier message waits; else a possible one.
         if direction is not router:
             turns.dealer_messages += 1
             if turns.alternate(host.connections) and not direction.possible_requests:
@@ -427,6 +444,7 @@ class Conversations:
                 direction.possible_requests = direction.possible_requests or deque(maxlen=POSSIBLE_REQUESTS_MAX)
                 direction.possible_requests.append(message)
             return None
+        # From the ROUTER: it may answer the oldest possible request, which then becomes a real one.
         turns.answered += bool(request or direction.reverse.possible_requests)
         if request or not direction.reverse.possible_requests:
             return request
@@ -445,7 +463,7 @@ class Conversations:
         while len(self.open_requests) > OPEN_REQUESTS_MAX or self._waiting_bytes > OPEN_BYTES_MAX:
             oldest, oldest_direction = next(iter(self.open_requests.values()))
             self._pop_open_request(oldest_direction, oldest.envelope)
-            oldest.answered = False
+            oldest.answered = False  # `_pop_open_request` has set it, but this request is only forgotten
             oldest_direction.is_lost = True
 
     def _pop_open_request(self, direction: Direction, envelope: tuple[bytes, ...]) -> WireMessage | None:
@@ -466,7 +484,9 @@ class Conversations:
         sender = message.sender
         if sender.is_socket and message.sender_socket in _STRICT:
             return None
-        key = (None if sender.is_socket else sender, content)  # all loose sockets may belong to one program
+        # A host that is a single socket of an unknown program may forward what any other such host has received. So
+        # they all share the key None.
+        key = (None if sender.is_socket else sender, content)
         origin = self._recent_messages.get(key) or self._older_messages.get(key)
         if origin is None or origin.connection == message.connection or message.time - origin.time > FORWARDED_SECONDS:
             return None
@@ -474,6 +494,7 @@ class Conversations:
         return origin if has_same_pattern and origin.author is not message.sender and origin.hops < HOPS_MAX else None
 
     def _remember_as_origin(self, message: WireMessage, content: bytes) -> None:
+        """Keep a message, so that `_find_origin` recognises it if its receiver passes it on."""
         receiver = message.receiver
         if receiver.is_socket and message.receiver_socket in _STRICT:
             return
@@ -505,12 +526,17 @@ def _listens(stream: Stream) -> bool:
 
 
 def _forwards_request(message: WireMessage, origin: WireMessage, direction: Direction) -> bool:
-    """Whether a message passes a request on. A server that echoes equal requests of two clients passes nothing on."""
+    """Whether a message passes on the request `origin`, whose body it has.
+
+    Equal bodies alone do not prove that. If two clients send "ping" to a server that echoes, its reply to one has the
+    body of the other's request. It is a reply, because its own connection has an open request with that body.
+    """
     if origin.answered or origin.pattern == "reply":
         return False
     if origin.pattern == "message":
         is_dealer_to_router = origin.sender_socket == "DEALER" and origin.receiver_socket == "ROUTER"
-        # Only a broker puts an address in front; a relay that tells everybody expects no answer.
+        # A broker sends it on through a DEALER, or with the client's address as a further frame. A ROUTER that repeats
+        # it unchanged to all its peers is a chat relay, and expects no answer.
         return is_dealer_to_router and (direction.socket == "DEALER" or len(message.frames) > len(origin.frames))
     open_requests = direction.reverse.open_requests.get(message.envelope)
     return direction.socket != "ROUTER" or not open_requests or open_requests[0].body != message.body

@@ -1,6 +1,9 @@
 """Corrections: what the user knows better than Coreto's inference about a captured system.
 
 They are the table `[tap]` of a `check.toml`.
+
+The *reading* that a check shows is a table of the inferred purposes. Each of its rows has a key, such as
+`kinds/client/entrar`, under which the user can correct it.
 """
 
 from __future__ import annotations
@@ -28,7 +31,8 @@ Act = Literal[
     "announcement",
     "",
 ]
-"""What a message is for. `list` is that of the channels, and `servers` that of the reference."""
+"""What a message is for; an empty string if that is unknown. `users`, `list` and `servers` ask for the list of users,
+channels and servers. `publish` is a client's request, and `post` the publication that results from it."""
 Outcome = Literal["success", "refusal"]
 
 

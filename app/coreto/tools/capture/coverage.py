@@ -96,6 +96,7 @@ def describe_unexamined(
 
 
 def _describe_undecided_losses(watchers: Watchers) -> Iterator[str]:
+    """Yield a sentence for each sign of a lost message that also has a harmless explanation."""
     for host, topic in list(watchers.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
         yield _(
             "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "

@@ -1,4 +1,7 @@
-"""What each type of socket accepts, and what it drops in silence (ZeroMQ RFC 28, 29, 30 and 31).
+"""Models what each type of socket accepts, and what it drops in silence (ZeroMQ RFC 28, 29, 30 and 31).
+
+A capture shows that a message crossed the network, but not whether the receiving program got it. `conversations` asks
+the models here. They answer with a *cause*, a code such as `no_delimiter`, which `findings` reports.
 
 Each end of a connection has a model of its socket. The model gets every message that the socket sends or receives, in
 the order of the capture, so it judges a message by the state at that moment. What a socket drops before sending is in
@@ -35,6 +38,7 @@ class SocketModel:
     """One end of a connection. This class accepts every message."""
 
     peer: SocketModel
+    """The model of the other end."""
 
     def send(self, message: WireMessage) -> None:
         """Take note of a message that the socket has sent."""
@@ -47,7 +51,7 @@ class SocketModel:
         """Take note that the connection has ended."""
 
     def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
-        """Take the requests that had no reply when the connection ended."""
+        """Take the requests to this socket that had no reply when the connection ended; it may never have read them."""
 
 
 class UnknownSocket(SocketModel):
@@ -115,7 +119,8 @@ class RepSocket(SocketModel):
         return "" if b"" in message.frames[:-1] else "no_delimiter"
 
     def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
-        """While the program works on one request, the others wait in a queue that ends with their connection."""
+        """Mark the requests as doubtful. While the program works on one request, the others wait in a queue, which
+        ZeroMQ discards when their connection ends."""
         for request in unanswered:
             request.is_doubtful = not request.dropped
 
@@ -127,15 +132,20 @@ class PeerTable:
     has_handover: bool | None
     """Whether ZMQ_ROUTER_HANDOVER is set; None until the traffic has shown it."""
     is_one_socket: bool
-    """The connections that a program opens itself may belong to several sockets."""
+    """Whether all these connections certainly belong to one socket, as those to one listening port do. The connections
+    that a program opens itself may belong to several sockets."""
     first: dict[bytes, ExclusiveSocket] = field(default_factory=dict)
+    """For each routing id, the open connection that is served without ZMQ_ROUTER_HANDOVER."""
     latest: dict[bytes, ExclusiveSocket] = field(default_factory=dict)
-    """For each routing id, the open connection that holds it without that option, and with it."""
+    """For each routing id, the open connection that is served with ZMQ_ROUTER_HANDOVER."""
 
 
 class ExclusiveSocket(SocketModel):
-    """ROUTER and REP serve one connection for each routing id, and PAIR one in all. It is the first one, or the latest
-    if ZMQ_ROUTER_HANDOVER is set. The others stay open, and are never read."""
+    """One connection of a socket that ignores some of its peers.
+
+    A ROUTER or REP socket serves only one connection for each routing id, and a PAIR socket only one connection at all.
+    That is the first connection, or the latest if ZMQ_ROUTER_HANDOVER is set. The others stay open, and are never read.
+    """
 
     def __init__(self, peers: PeerTable, routing_id: bytes, host: Host, inner_model: SocketModel) -> None:
         """`inner_model` judges the messages if the connection is read."""
@@ -143,12 +153,14 @@ class ExclusiveSocket(SocketModel):
         self.peers = peers
         self.routing_id = routing_id
         self.host = host
+        """The program at the other end."""
         self.competitor: Host | None = None
-        """The program that was connected with the same routing id as `host`, which is at the other end."""
+        """The program at the other end of another connection with the same routing id."""
         self.is_replaced = False
         """Whether a later connection with this routing id has come."""
         first = peers.first.setdefault(routing_id, self)
         self.is_second = first is not self
+        """Whether an earlier connection held this routing id when this one was opened."""
         if self.is_second:
             self.competitor = first.host
         if previous := peers.latest.get(routing_id):
@@ -157,6 +169,7 @@ class ExclusiveSocket(SocketModel):
         peers.latest[routing_id] = self
 
     def send(self, message: WireMessage) -> None:
+        """Learn whether ZMQ_ROUTER_HANDOVER is set: a socket sends only on the connection that it serves."""
         if self.is_second:
             self.peers.has_handover = True
         elif self.is_replaced and self.peers.has_handover is None:
@@ -165,7 +178,8 @@ class ExclusiveSocket(SocketModel):
     def receive(self, message: WireMessage) -> str:
         if (cause := self._inner_model.receive(message)) or self.competitor is None:
             return cause
-        # It cannot be told if the connections may belong to several sockets, or if it depends on an unknown option.
+        # The result is unknown if the connections may belong to several sockets, or if it depends on an option that the
+        # traffic has not yet shown.
         if not self.peers.is_one_socket or (self.peers.has_handover is None and self.is_second != self.is_replaced):
             return UNKNOWN
         is_ignored = self.is_replaced if self.peers.has_handover else self.is_second
@@ -186,6 +200,7 @@ class PubSocket(SocketModel):
     def __init__(self) -> None:
         self.topics: set[bytes] = set()
         self.is_complete = True
+        """Whether `topics` has all subscriptions; false once one was left out for the limits."""
 
     def match(self, first_frame: bytes) -> bytes | None:
         """Return the longest subscription that brings a publication, or None if the socket would drop it."""
@@ -211,7 +226,8 @@ class PubSocket(SocketModel):
 
 
 class SubSocket(SocketModel):
-    """Filters again, so it drops a publication that was under way when it cancelled the subscription."""
+    """A SUB socket applies its subscriptions to what arrives, as the publisher has done before sending. So it drops a
+    publication that was under way when it cancelled the subscription."""
 
     peer: PubSocket
 

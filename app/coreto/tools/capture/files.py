@@ -1,8 +1,14 @@
 """Reads the files that `coreto tap` takes: packet captures, `.proto` files, and the corrections in a `check.toml`.
 
-A file can be read twice, so `read_capture` first makes a *preview* of its beginning. If need be, a survey of the whole
-file then infers the sockets of connections that are older than the capture, or the programs that share an address. The
-last pass starts with all that knowledge.
+Unlike live traffic, a file can be read several times. `read_capture` uses that, so that what it learns late, such as
+the role of a host, holds from the first message on:
+
+1. A *preview* reads the beginning of the file.
+2. If it meets connections that are older than the capture, a survey of the whole file infers their socket types.
+3. If programs may share an address, another survey infers which sockets form a program.
+4. The last pass reads the whole file, and starts with all that knowledge.
+
+After a survey that has found something, the preview is repeated.
 """
 
 from __future__ import annotations
@@ -36,7 +42,7 @@ from coreto.tools.capture.wire.packets import begins_capture
 PIECE_BYTES = 64 << 10
 PREVIEW_MESSAGES = 5000
 PREVIEW_BYTES = 16 << 20
-"""This much of a capture is read twice: first to infer who is who, so that this holds from the first message on."""
+"""The preview ends at the first of these two limits."""
 CORRECTIONS_FILE = "check.toml"
 TEXT_BYTES_MAX = 1_000_000
 """Maximum size of a `.proto` file or a `check.toml`."""
@@ -48,6 +54,7 @@ _GZIP = b"\x1f\x8b"
 _NOT_ASCII = re.compile(r"[^\x00-\x7f]")
 _SUFFIXES = (".pcap", ".pcapng", ".cap")
 _NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor", "google"})
+"""Folders of libraries, whose `.proto` files are not read."""
 
 
 class CaptureError(ExplainedError):
@@ -167,10 +174,13 @@ class _RereadableCapture:
     def __init__(self, paths: Sequence[Path], stack: ExitStack) -> None:
         self._paths = paths
         self._unread_pieces = None if all(path.is_file() for path in paths) else _all_pieces(paths)
+        """If a path is a pipe, the pieces that no reading has reached yet; None if the files can be opened again."""
         self._copy = stack.enter_context(tempfile.SpooledTemporaryFile(PREVIEW_BYTES))  # noqa: SIM115 -- the stack closes it
         self._copied_pieces: list[tuple[int, int]] = []
 
     def pieces(self, *, is_last: bool = False) -> Iterator[tuple[bytes, int]]:
+        """Yield the bytes from the beginning, each piece with the number of its file. `is_last`: no further reading
+        follows, so nothing needs to be kept."""
         if self._unread_pieces is None:
             yield from _all_pieces(self._paths)
             return

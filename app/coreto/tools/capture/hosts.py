@@ -33,11 +33,13 @@ FIRST_REQUESTS_MAX = 8
 SAME_START_SECONDS = 0.05
 """A failed connection on a shared address belongs to the program that started this close to it."""
 OTHERS = "…"
+"""The name of the host that stands for all beyond `HOSTS_MAX`."""
 LOOPBACK = ("127.0.0.1", "::1")
 
 _REQUESTING, _REPLYING = ("REQ", "DEALER"), ("REP", "ROUTER")
 _RELAYING = {"SUB": "in", "XSUB": "in", "PUB": "out", "XPUB": "out"}
 _REPLICA = re.compile(r"[-_]\d+$")
+"""The number at the end of a replica's name, as in `server-2`."""
 
 RoleGuess = tuple[str, str]
 """A role, and the code of the reason."""
@@ -52,7 +54,8 @@ class Hosts:
         self.is_live = False
         """Whether Coreto runs the containers, and so captures all their traffic."""
         self.vantage: Host | None = None
-        """A host that is at one end of every connection, and itself connects: the capture may show only its part."""
+        """The host on which the capture seems to have been made, or None. It is at one end of every connection, and
+        opens some of them itself. What the other hosts send to each other is then probably missing."""
         self.is_stale = False
         """Whether something was learnt since the roles were inferred."""
         self.reassigned_addresses: set[str] = set()
@@ -64,15 +67,21 @@ class Hosts:
         self._programs: dict[Program, Host] = {}
         self._programs_by_start = sorted(set(layout.programs.values()), key=attrgetter("began"))
         self._stand_ins: dict[str, Host] = {}
+        """For each shared address, a host that a finding can name when it is unknown which program there is meant."""
         self._exited_without_address: dict[str, tuple[float, float]] = {}
         """The start and the end of each container that exited before its address was known."""
 
     @property
     def is_partial(self) -> bool:
+        """Whether the capture seems to show only the traffic of one host, the `vantage`."""
         return self.vantage is not None
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
-        """Return the host that has an address now. `connection` is its number, or 0 for the end that listens."""
+        """Return the host that has an address now; make it if it is new.
+
+        On a shared address, `port` and `connection` identify the socket. `connection` is the connection's number for
+        the end that connects, and 0 for the end that listens.
+        """
         if (machine := self.layout.machines.get(address)) is not None:
             program = self.layout.programs.get(SocketId(machine, port, connection))
             return self._host_of_program(program) if program else self.program_at(machine)
@@ -217,7 +226,8 @@ class Hosts:
         return next(by_alias, None) or next((host for host in hosts if name in (host.name, host.address)), None)
 
     def rewind(self) -> None:
-        """Prepare to read the same capture again, and give the hosts that have only an address a better name."""
+        """Prepare to read the same capture again: keep the roles, reset the counts, and rename the hosts without a
+        given name. The only broker, proxy or reference is named after its role, and another host after its alias."""
         self.infer()
         listeners = [host for host in self.all if any(link.listens for link in host.links)]
         roles = Counter(host.role for host in listeners)
@@ -239,6 +249,7 @@ class Hosts:
         self.is_stale = True
 
     def unused_corrections(self) -> list[str]:
+        """Return the names to which the user has given a role, but that no host has."""
         known_names = {name for host in self.all for name in names_of(host)}
         return [name for name in self._corrections.roles if name not in known_names]
 
@@ -312,6 +323,8 @@ def _find_alias(host: Host, hosts: list[Host]) -> str:
     for receiver, words in host.first_words.items():
         if host.role == "server" and receiver.role != "reference":
             continue
+        # A field that all hosts send with the same value, such as `"service": "rank"`, is unlikely to be a name. So
+        # prefer a field with a key like `name` whose value differs; without such keys, take the one value that differs.
         others = [other.first_words[receiver] for other in hosts if receiver in other.first_words and other is not host]
         common_words = {word for word in words if others and all(word in other_words for other_words in others)}
         name_fields = [(key, word) for key, word in words if is_own_name(key)]
@@ -349,6 +362,7 @@ class _RoleInference:
         return role
 
     def _as_broker_or_proxy(self, host: Host) -> RoleGuess | None:
+        """Recognise a broker or a proxy by its pair of sockets, or by passing on most of what it sends."""
         if not host.links:
             return "unknown", "silent"
         if host.name == OTHERS:
@@ -361,10 +375,12 @@ class _RoleInference:
             or _has_two_sides(host)
         )
         is_broker = host.forwarded_pattern == "request" or (only_listens and has_broker_sockets)
+        # A server that connects to a broker may pass its requests on to another server, and is no broker for that.
         if is_broker and not (host.is_worker and not only_listens):
             return ("unknown", "several") if _is_also_an_end(host) else ("broker", "passes_requests")
-        # A program that publishes its own messages may use an XPUB too; one that only collects, an XSUB.
-        # Until a subscriber connects, a proxy shows only its XSUB, but then it has no subscription to send.
+        # One XSUB or XPUB socket does not make a proxy: a program may collect with an XSUB, or publish with an XPUB.
+        # But a socket is seen only once it has a connection, so a proxy without subscribers shows only its XSUB. Unlike
+        # a collector, it has then sent no subscription.
         may_have_outlet = "XSUB" in listening_types and (host.is_socket or not host.has_subscribed)
         has_inlet = _has_socket(host, "XSUB") and (_has_socket(host, "XPUB", "PUB") or may_have_outlet)
         # A server that binds its own XPUB writes most of what it sends; a proxy only passes it on.
@@ -377,9 +393,12 @@ class _RoleInference:
         return None
 
     def _as_server_behind_broker(self, host: Host) -> RoleGuess | None:
+        """A host that is connected to a broker is a server if it is on the side that answers."""
         for link in host.links:
             if self._role(link.peer) != "broker":
                 continue
+            # A DEALER may be on either side. It is a server's if its host also serves or publishes, and asks another
+            # host besides the broker.
             is_worker = (
                 link.socket == "DEALER"
                 and _has_socket(host, "ROUTER", "REP", "PUB")
@@ -390,15 +409,16 @@ class _RoleInference:
         return None
 
     def _as_replier(self, host: Host) -> RoleGuess | None:
-        """Judge a host that is asked: it is the reference if servers ask it and it asks nobody, or else maybe a
-        server."""
+        """Judge a host that gets requests. It is the reference if it asks nobody, and servers ask it or it is asked for
+        ranks. It is a server if clients ask it."""
         requesters = _requesters(host)
         if not requesters:
             return None
         servers = [requester for requester in requesters if self._role(requester) == "server" or _requesters(requester)]
         has_broker = any(role == "broker" for role, _reason in self.guesses.values())
         if host.is_socket:
-            # The sockets of one program cannot be told from those of several.
+            # The host is a loose socket, so it is unknown whom its program asks. It is taken for a server only if there
+            # is no broker, and nothing else but the reference gets requests.
             if _is_asked_for_ranks(host):
                 return "reference", "answers_servers"
             others = [other for other in self._hosts if _requesters(other) and not _is_asked_for_ranks(other)]
@@ -409,6 +429,8 @@ class _RoleInference:
             and (len(servers) == len(requesters) or has_broker or _is_asked_for_ranks(host))
         ):
             return "reference", "answers_servers"
+        # No requester may be known as a server yet. They are probably no clients if there is a broker, which clients
+        # would ask, or if they all publish.
         is_inner = has_broker or all(_has_socket(requester, "PUB") for requester in requesters)
         if is_inner and host.has_replied and not _request_targets(host) and _is_asked_for_ranks(host):
             return "reference", "answers_servers"
@@ -419,7 +441,9 @@ class _RoleInference:
     def _as_server_by_resemblance(self, host: Host) -> RoleGuess | None:
         """A host that could serve or publish, and that asks the reference, is a server that no client has reached."""
         serves = _has_socket(host, "REP", "ROUTER", "PUB") or any(link.listens for link in host.links)
-        if host.addresses:  # its other sockets may be listed apart, but it has the servers' connection to the broker
+        # On a shared address, its serving sockets may not have been assigned to it. Then it is enough that it is
+        # connected to the broker in the same way as a known server.
+        if host.addresses:
             broker_links = {
                 link for link in host.links if link.socket == "DEALER" and self._role(link.peer) == "broker"
             }
@@ -469,7 +493,8 @@ def _requesters(host: Host) -> set[Host]:
 
 
 def _has_two_sides(host: Host) -> bool:
-    """Whether it has two ROUTER sockets, and no host uses both."""
+    """Whether it looks like a broker made of two ROUTER sockets, one for clients and one for servers: no host uses
+    both, and it has no PUB or REP socket."""
     peers_by_port: dict[int, set[Host]] = {}
     for link in host.links:
         if link.socket == "ROUTER":

@@ -1,4 +1,8 @@
-"""Writes what a capture shows, and what was inferred from it, as the events of a journal."""
+"""Writes what a capture shows, and what was inferred from it, as the events of a journal.
+
+It is the last step of the tap. Each host has a lane, and each message becomes a `Sent` and a `Received` event, so the
+page draws a captured system as it draws Coreto's own cluster.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +35,15 @@ class JournalWriter:
         self._event_count = 0
         self._last_times: dict[str, float] = {}
         self._runs: dict[str, int] = {}
+        """How often each host has started again. The number is part of its events' ids."""
         self._hosts: dict[Host, HostSeen] = {}
         self._guesses: dict[str, Inferred] = {}
 
     def note(self, event: Event, lane: str, time: float) -> None:
-        """Write an event on a lane. Only a line of a log keeps its own time and leaves the lane's time as it is."""
-        # A line arrives before packets that are older than it. It must not make them later than their replies.
+        """Write an event on a lane. Its time is raised to that of the lane's previous event, unless it is a log
+        line."""
+        # A container's log line may arrive before packets that are older than it. If it advanced the lane's time, those
+        # packets would be moved forward too, and a request could appear after its reply.
         if isinstance(event, Logged):
             envelope = self._next_envelope(lane, 0.0) | {"time": time}
         else:
@@ -48,6 +55,7 @@ class JournalWriter:
         self._runs[host.name] = self._runs.get(host.name, 0) + 1
 
     def host(self, host: Host, time: float) -> None:
+        """Write a host's role and sockets, if they have changed."""
         event = HostSeen(
             role=host.role,
             name=host.name,
@@ -62,18 +70,21 @@ class JournalWriter:
             self.note(event, host.name, time)
 
     def guess(self, subject: str, value: str, reason: str, time: float) -> None:
+        """Write a conclusion about the whole system, such as its Lamport field, if it has changed."""
         guess = Inferred(role=OUTSIDE, what=subject, value=value, reason=reason, corrected=reason == "corrected")
         if self._guesses.get(subject) != guess and (value or subject in self._guesses or guess.corrected):
             self._guesses[subject] = guess
             self.note(guess, OUTSIDE, time)
 
     def message(self, message: WireMessage) -> None:
+        """Write the two events of one hop: its sending and its receipt."""
         sender = message.sender
         receiver = message.receiver
         cause = message.origin or message.request
         is_traffic = message.pattern != "subscription"
         act = self._meaning.act(message) if is_traffic else ""
         stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
+        # The Lamport value is the sender's own clock only if the sender wrote the message.
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
         shared_fields: dict[str, Any] = {
             "kind": self._kind(message) if is_traffic else message.kind,
@@ -120,7 +131,8 @@ class JournalWriter:
         if clock is None or not isinstance(clock.value, int | float):
             return 0, ""
         path = ".".join(clock.path)
-        # With several frames, what is shown is a list of them, so the path begins with the frame's index.
+        # With several frames, what is shown is a list of them, so the path must begin with the frame's index. A path
+        # into a leading frame has it already, as `#0`; the body is the last frame.
         if message.leading:
             path = path[1:] if path.startswith("#") else f"{len(message.leading)}.{path}"
         return int(clock.value), path[:PATH_MAX]

@@ -1,7 +1,7 @@
-"""What the packets do not say, as the survey has inferred it.
+"""The result of the survey: two things that are needed to read a capture, and that its packets do not state.
 
-That is the socket types of late connections, whose handshake came before the capture began; and, where several programs
-share an address, which sockets belong to which program.
+One is the socket types of late connections, whose handshake came before the capture began. The other is which sockets
+belong to which program, where several programs share an address. `survey` fills in a `Layout`, and `Tap` reads it.
 """
 
 from __future__ import annotations
@@ -27,11 +27,13 @@ class Program:
     """Sockets on a shared address that seem to belong together."""
 
     label: str
+    """The type and port of its first socket, such as `REQ:33768`."""
     addresses: tuple[str, ...]
     """The address and port of its sockets, first of those that listen."""
     name: str
     """A name in its messages, or an empty string."""
     began: float
+    """When it opened its first connection, in Unix seconds; 0 if the capture does not show its start."""
     is_socket: bool
     """Whether it may be only a part of a program."""
 
@@ -42,7 +44,7 @@ class Layout:
 
     late: dict[Flow, LateSocket] = field(default_factory=dict)
     machines: dict[str, str] = field(default_factory=dict)
-    """For each address that programs share, the one address by which its machine goes."""
+    """For each address that programs share, the address that identifies its machine: `::1` gives `127.0.0.1`."""
     programs: dict[SocketId, Program] = field(default_factory=dict)
 
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from coreto.tools.capture.formats.payloads import Payload
 
 VISITOR = "coreto"
-"""The host from which Coreto itself sends messages into a running project."""
+"""The name of the host from which Coreto itself sends messages into a running project."""
 
 
 class Link(NamedTuple):
@@ -128,6 +128,7 @@ class WireMessage:
     """One hop of a message: through a broker, a request is two of these."""
 
     number: int
+    """Counts the messages of the capture, from 1."""
     time: float
     sender: Host
     receiver: Host
@@ -136,8 +137,10 @@ class WireMessage:
     port: int
     """The port of the end that listens."""
     connection: int
+    """The number of its TCP connection."""
     frames: list[bytes]
     size: int
+    """The bytes of all frames as they were sent; of a very long frame, `frames` has only the beginning."""
     pattern: str
     """request, reply, publication, subscription, or message (any other). A message of a DEALER without an empty frame
     may become a request later, when it is passed on or answered."""

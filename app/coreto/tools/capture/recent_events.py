@@ -1,7 +1,8 @@
 """Keeps the latest events of a capture for a picture or a page.
 
 As objects they would take four times the memory, so they are kept as blocks of JSON lines. When a limit is reached, the
-oldest block is dropped. Its events that are no messages, such as a host's role, are kept apart.
+oldest block is dropped. Only its traffic is lost: its state events, such as the role of a host, move to a separate
+list, because the later messages cannot be drawn without them.
 """
 
 from __future__ import annotations
@@ -28,11 +29,11 @@ class _Block(NamedTuple):
     events: int
     messages: int
     state: list[Event]
-    """Its events that are no messages; they stay when the block is dropped."""
+    """Its state events, which stay when the block is dropped."""
 
 
 class RecentEvents:
-    """Keeps all events that are no messages, and the latest of the others."""
+    """Keeps the latest `Traffic` events within the two limits, and also the older state events."""
 
     def __init__(self, events_max: int, bytes_max: int) -> None:
         self.messages = 0
@@ -46,7 +47,7 @@ class RecentEvents:
         self._event_count = self._byte_count = 0
 
     def record(self, event: Event) -> None:
-        # A block begins with a message, so that none is kept without its sending.
+        # A new block begins only at a `Sent`, so that dropping a block never leaves a `Received` without its `Sent`.
         if len(self._open_block) >= min(BLOCK_EVENTS, self._events_max) and type(event) is Sent:
             self._close_block()
         self._open_block.append(event)

@@ -26,7 +26,7 @@ UNREAD = {
     "fragment": N_("Packets that are IP fragments, and were not read: {count}."),
     "link": N_("Packets from a kind of network that cannot be read, such as raw Wi-Fi or USB: {count}."),
 }
-"""What was not read, by its code."""
+"""For each reason why connections or packets could not be read, the sentence that reports their number."""
 
 
 class HostSummary(msgspec.Struct, frozen=True):
@@ -64,6 +64,7 @@ class FindingSummary(msgspec.Struct, frozen=True):
     inferred: bool
     lines: tuple[str, ...]
     cure: str = ""
+    """Advice on how to fix it."""
 
 
 class Summary(msgspec.Struct, frozen=True, kw_only=True):

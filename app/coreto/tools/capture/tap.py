@@ -57,7 +57,11 @@ LAST_LINES = 10
 
 
 class Tap:
-    """Reads the packets of one system, and what is known about its containers."""
+    """Reads the packets of one system.
+
+    If Coreto runs the system in containers, a `Tap` is also the `Observer` of `compose.watch`, and learns of their
+    names, starts, log lines and exits.
+    """
 
     def __init__(
         self,
@@ -70,8 +74,11 @@ class Tap:
         after: Tap | None = None,
         layout: Layout | None = None,
     ) -> None:
-        """`sink` gets the events of a journal. `names` are by address. `after` is a tap that has read the beginning of
-        the same capture; what it has inferred holds from the first message on."""
+        """`sink` gets the events of a journal, and `on_message` each message. `names` has host names by address.
+
+        `after` is a tap that has read the beginning of the same capture (the preview in `files`). This tap takes over
+        its hosts and conclusions, so that they hold from the first message on. `layout` is then ignored.
+        """
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()
         self._hosts: Hosts = after._hosts if after else Hosts(corrections, layout or Layout())
@@ -99,7 +106,9 @@ class Tap:
         self._lookups = LookupWatcher(self._findings, self._hosts)
         self.sharing = SharedAddresses()
         self._hosts_with_unread: set[Host] | None = None
+        """The cache of `_has_unread`; each check clears it."""
         self._stamped_count = 0
+        """The number of messages in which a Lamport value was found."""
         self._first_start = 0.0
         self._last_check_at = 0.0
         self._now = 0.0
@@ -120,11 +129,13 @@ class Tap:
         self._hosts.name(address, name)
 
     def tick(self, now: float) -> None:
-        """Report what has not happened until `now`, in Unix seconds."""
+        """Report what is overdue at `now`, in Unix seconds, such as a reply. It is called even while no packet
+        arrives."""
         if not self._is_over:
             self._check(now)
 
     def started(self, name: str, time: float) -> None:
+        """Note the start of a container."""
         host = self._hosts.by_name(name)
         self._findings.is_live = self._hosts.is_live = True
         self._start_times[name] = time
@@ -135,6 +146,7 @@ class Tap:
             self._write_event(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
 
     def logged(self, name: str, text: str, time: float) -> None:
+        """Note a line of a container's output."""
         host = self._hosts.by_name(name)
         text = text[:LINE_CHARACTERS_MAX].encode("utf-8", "replace").decode()
         self._log_lines[host].append(text)
@@ -177,7 +189,7 @@ class Tap:
 
     @property
     def is_late(self) -> bool:
-        """Whether connections that are older than the capture could be read with a survey."""
+        """Whether some connections are older than the capture, look like ZeroMQ, and need a survey to be read."""
         return self._connections.may_resume
 
     def hosts(self) -> list[HostSummary]:
@@ -246,6 +258,7 @@ class Tap:
         self._watchers.on_connection(direction)
         self.sharing.on_connection(direction)
         for host in (direction.sender, direction.receiver):
+            # It has sent before, and this is its only connection: it has probably started again.
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
@@ -269,6 +282,8 @@ class Tap:
         """
         payload = message.payload
         self._formats.add(payload)
+        # A message that the sender has certainly read: the request that it answers, or the last reply on its REQ
+        # socket.
         read_before = message.request.payload if message.request else direction.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
             found_stamp = self._lamport.read(payload)
@@ -347,7 +362,9 @@ class Tap:
     def _has_unread(self, host: Host) -> bool:
         """Whether a host has a connection that could not be read. Then a missing message proves nothing."""
         if self._hosts_with_unread is None:
-            # An old connection that has no whole frames is that of a browser or a terminal.
+            # `midstream` is a connection that began before the capture and was not read. Once the late ZeroMQ
+            # connections are read, or if there are none, it belongs to another program, such as a browser, and hides no
+            # message.
             are_old_connections_read = self._hosts.layout.late or not self.is_late
             harmless_errors = ("", "other", "midstream") if are_old_connections_read else ("", "other")
             streams = [

@@ -3,6 +3,9 @@
 ZeroMQ writes whole messages, so a segment that is nothing but whole frames is a place to begin. Other protocols can
 look like single frames, so a connection counts only if it shows a message of several frames, or several that look like
 data.
+
+The survey keeps the first messages of each such connection. From them it decides which end listens, whether that end
+belongs to a broker or a proxy, and then both socket types (`_guess_socket_types`).
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ DATA_MIN = 3
 
 Endpoint = tuple[bytes, int]
 _ANYTHING = LateSocket(UNKNOWN_SOCKET, None)
+"""Given for every connection, so that `Connections` reads each late one before its types are known."""
 _MAPS = frozenset([*range(0x81, 0x90), 0xDE, *b"{["])
 """First bytes of a map in MessagePack, and of JSON."""
 
@@ -41,6 +45,7 @@ class _MessageSample(NamedTuple):
     """Number of frames up to and with the first empty one."""
     has_topic: bool
     is_data: bool
+    """Whether it looks like a program's message: it has several frames, a map, a topic or printable text."""
     is_subscription: bool
 
 
@@ -59,12 +64,15 @@ def find_late(pieces: Iterable[tuple[bytes, int]]) -> dict[Flow, LateSocket]:
 
 
 class _LateSurvey:
+    """Takes the place of `Conversations` as the listener of the connections, and samples their messages."""
+
     def __init__(self) -> None:
         self.connections = Connections(self, lambda _flow: _ANYTHING)
         self._late_connections: dict[int, _LateConnection] = {}
         self._listening: dict[Endpoint, str] = {}
         """The types of the sockets that listen, from the handshakes of later connections."""
         self._recent: deque[tuple[int, Endpoint]] = deque(maxlen=RECENT_MAX)
+        """The hash of the body, and the receiving end, of each of the latest messages."""
         self._forwarding_pairs: set[tuple[Endpoint, Endpoint]] = set()
         """The port that received a message, and the one that sent it on."""
 
@@ -96,6 +104,7 @@ class _LateSurvey:
             connection.is_broken = error == "malformed"
 
     def sockets(self) -> dict[Flow, LateSocket]:
+        """Return the result of `find_late`."""
         connections = [connection for connection in self._late_connections.values() if _is_zeromq(connection)]
         use_counts: Counter[Endpoint] = Counter()
         for connection in connections:
@@ -126,7 +135,8 @@ class _LateSurvey:
         return ends
 
     def _listener_types(self, flows: list[Flow], guesses: list[tuple[str, str]]) -> dict[Endpoint, str]:
-        """All connections to a port reach the same socket, and a ROUTER can do whatever a REP does."""
+        """Return one socket type for each listening port, because all its connections reach the same socket. If their
+        guesses differ, ROUTER wins: a ROUTER can look like a REP, but not the other way round."""
         types: dict[Endpoint, str] = {}
         for flow, (listener_type, _client_type) in zip(flows, guesses, strict=True):
             if listener_type == "ROUTER":
@@ -136,8 +146,11 @@ class _LateSurvey:
         return types | self._listening  # a handshake counts more than a guess
 
     def _from_listener(self, flow: Flow, use_counts: Counter[Endpoint]) -> Flow:
-        """Return the direction of a connection whose sender listens. Systems take the ports of outgoing connections
-        from the top of the range, and each for one connection."""
+        """Return the direction of a connection whose sender listens.
+
+        That is the end that a handshake has shown to listen; else one that has several connections; else the lower
+        port, because operating systems give high ports to outgoing connections.
+        """
 
         def likelihood(candidate: Flow) -> tuple[bool, bool, int]:
             source = candidate.source_endpoint

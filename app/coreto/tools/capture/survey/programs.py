@@ -6,6 +6,8 @@ which a program has only one. A socket that no evidence places stays by itself.
 
 A *vote* (see `sockets`) is a message of one socket that seems to continue the work of another, and a *ballot* is a
 message that could vote.
+
+A *relay* is a broker or a proxy. `_SocketJoiner.programs` lists the steps.
 """
 
 from __future__ import annotations
@@ -27,16 +29,18 @@ START_SECONDS = 0.06
 END_SECONDS = 0.005
 """The sockets of a program connect, and are closed, with no longer pause than this between them."""
 VOTES_SHARE = 0.6
+"""A socket is joined to another only if at least this share of its ballots voted for that one."""
 VOTES_SURE = 3
-"""The share of a socket's ballots that must vote for another one, and the votes that count more than a name."""
+"""This many votes are stronger evidence than an equal name. Fewer votes are used only after names, ports and times."""
 CONFLICTS_SHARE = 0.15
-"""Threads may send their values a little out of order."""
+"""Two sockets have different clocks if more than this share of their messages conflict (see `ObservedSocket`). A few
+conflicts prove nothing, because the threads of one program may send their Lamport values out of order."""
 TOGETHER_MAX = 40
 """More sockets than this at one moment are not those of one program."""
 
 _PORT = re.compile(r"(?:.*:)?(\d{2,5})")
 _SINGLE = ("REP", "SUB")
-"""A program has at most one of each of these, for one port and one purpose."""
+"""The types of which a program has at most one socket with the same `_Purpose` at a time."""
 
 
 class _Purpose(NamedTuple):
@@ -46,17 +50,23 @@ class _Purpose(NamedTuple):
     target: Hashable
     """The host that it connects to, or the socket itself if it listens."""
     follows_elections: bool
+    """Whether it subscribes to the topic of elections."""
 
 
 @dataclass(eq=False, slots=True)
 class _SocketGroup:
+    """The sockets that are so far taken for one program."""
+
     sockets: list[ObservedSocket]
     in_other_programs: set[ObservedSocket]
+    """The sockets that are known not to belong to it."""
     names: dict[tuple[Hashable, str], str] = field(default_factory=dict)
+    """The names that its sockets send, by the socket's purpose and the field's key."""
     is_relay: bool = False
     """Whether it is a broker or a proxy, and so has no further sockets."""
     is_whole: bool = False
-    """Whether it was seen to start by itself."""
+    """Whether its start was seen, with all the sockets that connected then. It counts as a program even with one
+    socket."""
 
     def has(self, *kinds: str) -> bool:
         return any(socket.kind in kinds for socket in self.sockets)
@@ -75,7 +85,9 @@ class _SocketJoiner:
         self._groups = {socket: _SocketGroup([socket], set(socket.in_other_programs)) for socket in self._sockets}
         self._by_purpose = _grouped((socket for socket in self._sockets if not socket.listens), self._purpose)
         self._references = {socket.peer for socket in self._sockets if socket.peer and _asks_reference(socket)}
+        """The listening sockets, as hosts, that are asked for ranks or get heartbeats."""
         self._broker_frontends: set[ObservedSocket] = set()
+        """The ROUTER sockets to which clients send their requests."""
 
     def programs(self) -> dict[SocketId, Program]:
         self._join_relays()
@@ -138,8 +150,11 @@ class _SocketJoiner:
         }
 
     def _find_names(self) -> dict[ObservedSocket, list[str]]:
-        """Return the names that each socket gives itself. A name is the value of a field that is called so, or that is
-        fixed in each of several sockets with one purpose and differs between them."""
+        """Return the names that each socket gives itself.
+
+        A field holds a name if its key says so, like `name` or `user`. It also does if several sockets with the same
+        purpose are open together, and each always sends a value of its own in it.
+        """
         names: dict[ObservedSocket, list[str]] = defaultdict(list)
         for purpose, same_purpose in self._by_purpose.items():
             senders = [socket for socket in same_purpose if socket.field_values]
@@ -163,7 +178,8 @@ class _SocketJoiner:
         """Join each socket with the one for which it has clearly voted, the surest pairs first."""
         pairs = []
         for socket in self._sockets:
-            # The socket that did the work gets the same votes as the client that gets the result.
+            # A server's socket and the client that got its reply have seen the same Lamport value, so they get the same
+            # votes. The bonus of 0.1 decides for the server's.
             scores = {
                 other: votes / socket.ballots + 0.1 * (other.has_replied or other.owes_reply)
                 for other, votes in socket.votes.items()
@@ -176,6 +192,7 @@ class _SocketJoiner:
             self._join(socket, other)
 
     def _join_by_name(self, names: dict[ObservedSocket, list[str]]) -> None:
+        """Join the sockets that send the same name. Each is tried against one socket of each group with that name."""
         sockets_by_name: dict[str, list[ObservedSocket]] = defaultdict(list)
         for socket, socket_names in names.items():
             for name in socket_names:
@@ -213,6 +230,7 @@ class _SocketJoiner:
         """Join sockets that connect, or close, with no more than `pause` between them, if they can be one program."""
         for burst in _bursts(sockets, time_of, pause):
             groups = list(dict.fromkeys(self._groups[socket] for socket in burst))
+            # Two sockets with the same purpose suggest two programs that acted together, unless there is just one REP.
             has_twins = len({self._purpose(socket) for socket in burst}) < len(burst)
             is_one_program = sum(socket.kind == "REP" for socket in burst) == 1 or not has_twins
             if (
@@ -222,7 +240,8 @@ class _SocketJoiner:
             ):
                 for socket in burst[1:]:
                     self._join(burst[0], socket)
-                # A socket that is opened for one question is alone at its moment too.
+                # These types may be opened for a single message, long after their program started. So they show no
+                # start.
                 if pause == START_SECONDS and burst[0].kind not in ("REQ", "DEALER", "PUB"):
                     self._groups[burst[0]].is_whole = True
 
@@ -250,8 +269,11 @@ class _SocketJoiner:
                     self._join(socket, candidates[0])
 
     def _distribute_leftovers(self) -> None:
-        """Give each program that lacks a certain socket one of those that are left, if the numbers match and the
-        sockets are alike, so that it makes no difference which gets which."""
+        """Hand out the unjoined sockets of one purpose, such as three PUB sockets for three servers without one.
+
+        This is done only if the numbers match and the sockets behaved alike, so that it makes no difference which
+        program gets which.
+        """
         for purpose, same_purpose in self._by_purpose.items():
             leftovers = [
                 candidate
@@ -275,7 +297,7 @@ class _SocketJoiner:
                     self._join(socket, group.sockets[0])
 
     def _place_listeners(self) -> None:
-        """A port that all servers but one have asked belongs to that one."""
+        """Join a listening socket with the only server that may own it: all the other servers have connected to it."""
         servers = [group for group in self._distinct_groups() if self._is_server(group)]
         for socket in self._sockets:
             if (
@@ -333,14 +355,19 @@ class _SocketJoiner:
         return asks and not group.has("REP", "ROUTER", "PUB")
 
     def _may_share_clock(self, socket: ObservedSocket, other: ObservedSocket) -> bool:
-        """Whether the two may have one clock. The votes of a client go to whoever served it, and mean nothing."""
+        """Whether the two sockets may belong to one program, and so to one Lamport clock.
+
+        A client's values continue those of the server that answered it, so its votes mislead: its socket to the broker
+        may be joined only with a SUB socket. The reference's socket is joined with none.
+        """
         for first, second in ((socket, other), (other, socket)):
             if self._is_reference(first) or (self._is_broker_client(first) and second.kind != "SUB"):
                 return False
         return not _clocks_conflict(socket, other) and self._may_merge(self._groups[socket], self._groups[other])
 
     def _may_join_by_name(self, socket: ObservedSocket, other: ObservedSocket) -> bool:
-        """Whether the same name means the same program. A publication has the name of its client."""
+        """Whether an equal name shows that two sockets belong to one program. It does not for a client and a PUB
+        socket, because a server publishes a message with the name of the client that wrote it."""
         if self._purpose(socket) == self._purpose(other):
             return not _clocks_conflict(socket, other)
         return not any(
@@ -388,6 +415,7 @@ class _SocketJoiner:
         return list(dict.fromkeys(self._groups.values()))
 
     def _program(self, group: _SocketGroup) -> Program:
+        """Describe a group. Sockets of only one purpose, without a name or a start, may be just a part of a program."""
         sockets = sorted(group.sockets, key=lambda socket: (not socket.listens, socket.began))
         first = sockets[0]
         is_partial = len(set(map(self._purpose, sockets))) == 1 and not (group.is_whole or group.names)
@@ -412,6 +440,7 @@ def _grouped(
 def _bursts(
     sockets: list[ObservedSocket], time_of: Callable[[ObservedSocket], float], pause: float
 ) -> Iterator[list[ObservedSocket]]:
+    """Yield the sockets in order of time, split wherever more than `pause` seconds lie between two."""
     burst: list[ObservedSocket] = []
     for socket in sorted(sockets, key=time_of):
         if burst and time_of(socket) - time_of(burst[-1]) > pause:

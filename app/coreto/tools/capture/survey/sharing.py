@@ -1,8 +1,12 @@
-"""Decides which addresses of a capture several programs share.
+"""Decides which IP addresses of a capture are shared by several programs, and runs the survey that separates them.
 
-The loopback addresses always are shared. Another address is if its connections to itself are those of a whole system,
-and not those of a server that is on its own list of peers. An address with several equal sockets may be a machine with
-several programs, or one program with threads: it is shared if the survey finds several names on it.
+An address is shared in three cases:
+
+- It is a loopback address.
+- It connects to itself as a whole system on one machine does. One such connection among many is not enough: a server
+  may be on its own list of peers.
+- It has several connections to the same port at once, and the survey finds several names in its messages. With one
+  name, it is one program with threads.
 """
 
 from __future__ import annotations
@@ -21,12 +25,13 @@ from coreto.tools.capture.wire.network import Flow, write_address
 
 
 class SharedAddresses:
-    """Watches the connections in the beginning of a capture."""
+    """Watches the connections during the preview of a capture (see `files`); `survey` then uses what it has seen."""
 
     def __init__(self) -> None:
         self._targets: dict[str, set[tuple[str, int, str]]] = defaultdict(set)
         """For each address, the addresses, ports and sockets that it connects to."""
         self._open_counts: Counter[tuple[bytes, bytes, int]] = Counter()
+        """The number of open connections, by source address, target address and target port."""
         self._with_parallel_connections: set[str] = set()
 
     def on_connection(self, direction: Direction) -> None:
@@ -45,6 +50,7 @@ class SharedAddresses:
             self._open_counts[source, target, port] -= 1
 
     def on_attempt(self, flow: Flow, socket: str = "") -> None:
+        """Note an attempt to connect. `socket` is the type of the socket that listens, if it is known."""
         source = write_address(flow.source)
         if (source in self._targets or len(self._targets) < HOSTS_MAX) and len(self._targets[source]) < LINKS_MAX:
             self._targets[source].add((write_address(flow.target), flow.target_port, socket))
@@ -58,6 +64,7 @@ class SharedAddresses:
         names: Mapping[str, str],
     ) -> bool:
         """If an address may be shared, read the whole capture. Return whether programs were added to the layout."""
+        # An address that the user has named is taken for one program.
         named_addresses = {*names, *corrections.names} - set(LOOPBACK)
         surely_shared = {
             address: machine for address, machine in self._surely_shared().items() if address not in named_addresses
@@ -82,12 +89,13 @@ class SharedAddresses:
         return bool(layout.machines)
 
     def _surely_shared(self) -> dict[str, str]:
-        """Return each address that programs certainly share, with the one address by which its machine goes."""
+        """Return each address that programs certainly share, with the address that identifies its machine."""
         loopback_targets = {target for source in LOOPBACK for target, _port, _socket in self._targets.get(source, ())}
         self_connected = []
         for source, targets in self._targets.items():
             inner_sockets = [socket for target, _port, socket in targets if target == source]
-            # A server that is on its own list of peers connects to itself too, but only once among all its connections.
+            # A server that is on its own list of peers connects to itself too. So most of the targets must be its own,
+            # or one of them must be a socket that brokers and proxies listen with.
             if source not in LOOPBACK and (
                 len(inner_sockets) * 2 > len(targets) or {"XSUB", "XPUB", "DEALER"} & set(inner_sockets)
             ):

@@ -1,11 +1,11 @@
-"""Reads a capture socket by socket, and collects what suggests that two sockets belong to one program.
+"""Collects evidence that two sockets on a shared address belong to one program. `programs` draws the conclusions.
 
-A message whose Lamport value its own socket cannot explain continues the value that another socket of its program has
-just sent or received: that is a *vote* for that socket. Two sockets that talk to each other, even through a broker, are
-different programs.
+The sockets of a program share its Lamport clock. Suppose that a REP socket receives the value 40, and a PUB socket that
+last sent 12 then sends 41. The PUB socket's own history cannot explain 41, but that of the REP socket does. This is a
+*vote* of the PUB socket for the REP socket. A message without a Lamport value votes for the socket that is just serving
+a request, and a subscription votes for the socket that has just named its topic.
 
-For example, a server's REP socket receives the Lamport value 40, and a PUB socket that last sent 12 then sends 41. That
-is a vote of the PUB socket for the REP socket.
+Two sockets that exchange requests, even through a broker, belong to different programs.
 """
 
 from __future__ import annotations
@@ -34,8 +34,9 @@ TOPICS_MAX = 16
 CLOCK_STEP = 2
 """The most that a clock rises between two events: by one on receiving, as in textbooks, and by one on sending."""
 WORK_SECONDS = 0.05
+"""A socket counts as still working on a request for this long after its last message."""
 TOPIC_SECONDS = 1.0
-"""How long after its reply a socket counts as working, and how long after carrying a topic."""
+"""A subscription votes for a socket whose last message had the topic, if that message is no older than this."""
 RETRY_SECONDS = 0.5
 """A connection that follows a refusal this soon is a retry, and does not show when its program started."""
 
@@ -87,7 +88,10 @@ class ObservedSocket:
 
 
 class SocketSurvey:
-    """Stands in for the hosts and for the tap during the survey."""
+    """Reads a whole capture, with each socket on a shared address as a host of its own. The result is `by_host`.
+
+    For `Conversations`, it is both the `HostDirectory` and the `Observer`.
+    """
 
     def __init__(
         self, layout: Layout, machines: Mapping[str, str], protobuf: Protobuf, corrections: Corrections
@@ -100,7 +104,9 @@ class SocketSurvey:
         """The first messages, which wait until the Lamport field is known."""
         self._held_bytes = 0
         self._active: dict[ObservedSocket, None] = {}
+        """The sockets that were used last, the most recent at the end."""
         self._arrived: deque[tuple[ObservedSocket, bytes]] = deque(maxlen=8)
+        """The latest bodies that listening sockets have received."""
         self._refused_at: dict[int, float] = {}
         self._conversations = Conversations(self, protobuf, corrections.format, self, lambda: self._connections.now)
         self._connections: Connections = Connections(self._conversations, layout.late.get)
@@ -196,6 +202,7 @@ class SocketSurvey:
                 self._arrived.append((receiver, message.body))
             if message.pattern != "publication":
                 self._mark_as_different_programs(receiver, self.by_host.get(message.author))
+            # Its subscriptions may be older than the capture, so the topics that it receives stand in for them.
             elif len(receiver.topics) < TOPICS_MAX and not receiver.shows_start:
                 receiver.topics.add(message.topic)
 
@@ -209,7 +216,8 @@ class SocketSurvey:
             if sender.sent <= EXAMINED_MAX:
                 _record_field_values(message, sender)
                 self._vote(message, sender, stamp)
-                if sender.listens and len(body := message.body) > 16:  # a broker may wrap what it passes on
+                # A broker may pass on only a part of a body that has just arrived. A short part could match by chance.
+                if sender.listens and len(body := message.body) > 16:
                     sender.relays |= {
                         inlet
                         for inlet, arrived_body in self._arrived
@@ -238,6 +246,7 @@ class SocketSurvey:
                 message.pattern == "reply" and stamp - sender.stamp_known <= CLOCK_STEP
             ):
                 return
+            # Vote for the sockets whose value is closest below this one; of these, for those that are still working.
             near_sockets = [
                 other for other in others if 0 < stamp - other.stamp_known <= CLOCK_STEP and other.kind != "SUB"
             ]
@@ -247,7 +256,8 @@ class SocketSurvey:
         elif message.pattern == "reply":
             return
         else:
-            # A client may ask at the very moment at which some port answers another client.
+            # Without a Lamport value, vote for the socket that is serving a request, or has just done so. A listening
+            # socket counts only for a publication: a client may ask at the very moment at which it answers another.
             others = [other for other in others if message.pattern == "publication" or not other.listens]
             idle_seconds = {
                 other: 0.0 if other.owes_reply else message.time - other.last_time

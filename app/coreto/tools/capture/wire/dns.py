@@ -14,7 +14,8 @@ _RESPONSE_CODE = 0x000F
 _POINTER = 0xC0
 _ADDRESS_BYTES = {_A: 4, _AAAA: 16}
 _FAILURES = (2, 3, 5)
-"""Server failure, no such name, refused. Docker answers with the first for a network without a way out."""
+"""The response codes "server failure", "no such name" and "refused". Docker answers with the first in a network that
+cannot reach the internet."""
 
 
 class Lookup(NamedTuple):
@@ -27,7 +28,7 @@ class Lookup(NamedTuple):
 
 
 def read_lookup(data: bytes) -> Lookup | None:
-    """Return None for any other DNS message, and for a damaged one."""
+    """Read a question for an IPv4 or IPv6 address, or its answer. Return None for any other or a damaged message."""
     try:
         flags, questions, records = unpack_from("!2xHHH", data)
         labels, offset = read_name(data, _HEADER_BYTES)
@@ -37,6 +38,8 @@ def read_lookup(data: bytes) -> Lookup | None:
         addresses = []
         for _record in range(records):
             _labels, offset = read_name(data, offset)
+            # After its name, a record has its type, 6 bytes of class and lifetime, the length of its data, and the
+            # data.
             record_type, length = unpack_from("!H6xH", data, offset)
             offset += 10 + length
             if _ADDRESS_BYTES.get(record_type) == length and offset <= len(data):
@@ -50,7 +53,10 @@ def read_lookup(data: bytes) -> Lookup | None:
 
 
 def read_name(data: bytes, offset: int) -> tuple[list[bytes], int]:
-    """Return the labels of a name and its end. A pointer ends a name, and is not followed."""
+    """Return the labels of a name (the parts between its dots), and the offset after it.
+
+    A name ends with a zero byte, or with a pointer of two bytes to an earlier name. The pointer is not followed.
+    """
     labels = []
     while 0 < data[offset] < _POINTER:
         labels.append(data[offset + 1 : offset + 1 + data[offset]])

@@ -43,6 +43,7 @@ FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 STALLED = 0x100
 """Added to the flags of an acknowledgment whose window is zero: its sender can take no more bytes."""
 
+# A capture file names the format of its packets' first header by a number, the link type (tcpdump.org/linktypes.html).
 RAW_IP = 101
 _WITH_ETHER_TYPE = {1: (12, 14), 113: (14, 16), 276: (0, 20)}
 """Ethernet, and Linux cooked headers 1 and 2: where the EtherType is, and where the header ends."""
@@ -59,9 +60,13 @@ _EXTENSIONS = (0, 43, 60)
 """The IPv6 extension headers that are skipped: hop-by-hop options, routing, and destination options."""
 _DNS_PORT = b"\x00\x35"
 _unpack_ipv4 = Struct("!BxHxxHxBxx4s4s").unpack_from
+"""Gives version and header length, total length, fragment bits, protocol, source and target."""
 _unpack_ipv6 = Struct("!4xHBx16s16s").unpack_from
+"""Gives the payload's length, the next header, source and target."""
 _unpack_tcp = Struct("!HHIIBBH").unpack_from
+"""Gives both ports, the sequence and acknowledgment numbers, the header's length, the flags and the window."""
 _NOTABLE_FLAGS = FIN | SYN | RST | STALLED
+"""A segment without data is passed on only if it has one of these flags."""
 _LINK_HEADER_BYTES = {link_type: end for link_type, (_type_offset, end) in _WITH_ETHER_TYPE.items()}
 _UNPACK_USUAL_HEADERS = {
     link_type: Struct(f"!{type_offset}xH{end - type_offset - 2}xBxHxxHxBxx4s4sHHIIBBH").unpack_from
@@ -95,6 +100,7 @@ class Network:
         self._unread = unread
 
     def on_packet(self, time: float, link_type: int, packet: bytes) -> None:
+        """Read one packet. The usual kind takes a fast path here; `_read_any_packet` handles all others."""
         self.now = time
         self.began = self.began or time
         offset = _LINK_HEADER_BYTES.get(link_type, 0)
@@ -177,6 +183,7 @@ class Network:
                     )
         elif protocol == _FRAGMENT:
             self._unread["fragment"] += 1
+        # UDP begins with the source port and the target port. From port 53 comes an answer, so its target is the asker.
         elif protocol == _UDP and data.startswith(_DNS_PORT):
             self._on_lookup(time, target, data[8:])
         elif protocol == _UDP and data.startswith(_DNS_PORT, 2):

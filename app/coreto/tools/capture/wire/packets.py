@@ -27,11 +27,13 @@ _PCAP = {
 """The byte order and the unit of time for each magic number."""
 _PCAPNG = b"\x0a\x0d\x0d\x0a"
 _ORDERS = {b"\x4d\x3c\x2b\x1a": "<", b"\x1a\x2b\x3c\x4d": ">"}
+"""The byte order for each magic number in the header of a pcapng section."""
 # The types of the blocks of pcapng, and two options of an interface: the unit and the offset of its times.
 _INTERFACE, _OLD_PACKET, _SIMPLE_PACKET, _NAMES, _PACKET = 1, 2, 3, 4, 6
 _RESOLUTION = 9
 _OFFSET = 14
 _FAMILIES = {1: (socket.AF_INET, 4), 2: (socket.AF_INET6, 16)}
+"""For each type of record in a block of names: the address family, and the size of the address."""
 
 
 def begins_capture(first_bytes: bytes) -> bool:
@@ -40,6 +42,8 @@ def begins_capture(first_bytes: bytes) -> bool:
 
 
 class _Interface(NamedTuple):
+    """A network interface of a pcapng file. Its packets' times count `per_second` units, from `offset` seconds."""
+
     link_type: int
     per_second: int
     offset: int
@@ -64,6 +68,8 @@ class PacketReader:
         self._buffer = bytearray()
         self._bytes_needed = 4
         self._read: Callable[[bytes], int] = self._read_magic
+        """The method for the next bytes: `_read_magic`, and then `_read_blocks` for pcapng, or `_read_header` and
+        `_read_records` for pcap."""
         self._byte_order = "<"
         self._time_unit = 1e-6
         self._link_type = 0
@@ -134,6 +140,7 @@ class PacketReader:
         return position
 
     def _read_blocks(self, data: bytes) -> int:
+        """Read pcapng. Each block has its type, its length, its body, and the length again."""
         position = 0
         self._bytes_needed = 12
         try:
@@ -158,6 +165,8 @@ class PacketReader:
         return position
 
     def _read_block(self, kind: int, body: bytes) -> tuple[float, int, bytes] | None:
+        """Return the time, link type and bytes of a packet's block. Take interfaces and host names from other
+        blocks."""
         if kind in (_PACKET, _OLD_PACKET):
             number, high, low, length = unpack_from(self._byte_order + ("IIII" if kind == _PACKET else "H2xIII"), body)
             if 20 + length > len(body):
@@ -168,6 +177,7 @@ class PacketReader:
             return self._time, self._interfaces[0].link_type, body[4 : 4 + unpack_from(self._byte_order + "I", body)[0]]
         if kind == _INTERFACE and len(self._interfaces) < INTERFACES_MAX:
             options = dict(self._options(body, 8))
+            # The unit is 10 to the minus `power` seconds, or 2 to the minus `power` if the top bit is set.
             power = options.get(_RESOLUTION, b"\x06")[0]
             offset = unpack_from(self._byte_order + "q", options.get(_OFFSET, bytes(8)))[0]
             per_second = 2 ** (power & 0x7F) if power & 0x80 else 10**power
@@ -186,11 +196,12 @@ class PacketReader:
             if not code:
                 break
             options.append((code, body[position + 4 : position + 4 + length]))
-            position += 4 + length + -length % 4
+            position += 4 + length + -length % 4  # a value is padded to a multiple of 4 bytes
         return options
 
     def _deliver(self, time: float, link_type: int, packet: bytes) -> None:
-        """Pass a packet on. If its time is damaged, or a little before the last one, it gets the last one."""
+        """Pass a packet on. If its time is damaged, or a little earlier than the previous packet's, it gets that
+        time."""
         if 0 <= time < TIME_MAX and not 0 < self._time - time < JITTER_SECONDS:
             self._time = time
         self.count += 1

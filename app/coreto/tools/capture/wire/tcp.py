@@ -1,9 +1,13 @@
-"""Puts the segments of TCP connections in order (RFC 9293), and feeds each direction to its ZMTP reader.
+"""Puts the segments of TCP connections in order (RFC 9293), and feeds each direction to its reader in `zmtp`.
 
-A direction begins at its SYN; if that was not captured, at a segment that begins with ZeroMQ's greeting, or, in a
-connection that is older than the capture and whose sockets somebody has named, at a segment of whole frames. Segments
-that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A connection stays in
-the table after its end, so that late copies of its segments are recognised.
+The reading of a direction begins at the first of these:
+
+- its SYN;
+- a segment that begins with ZeroMQ's greeting, if the SYN was not captured;
+- a segment of whole frames, if the connection is older than the capture and the survey has inferred its socket types.
+
+Segments that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A connection
+stays in the table after its end, so that late copies of its segments are recognised.
 """
 
 from __future__ import annotations
@@ -39,7 +43,8 @@ _HALF = 0x8000_0000
 
 
 class LateSocket(NamedTuple):
-    """What the handshake would have told about the sender of one direction."""
+    """What the missed beginning of a connection would have shown about the sender of one direction: its socket type,
+    and whether it opened the connection."""
 
     socket: str
     connects: bool | None
@@ -48,15 +53,18 @@ class LateSocket(NamedTuple):
 class ConnectionListener(Protocol):
     """Gets what happens on connections."""
 
-    def on_socket(self, stream: Stream) -> None: ...
+    def on_socket(self, stream: Stream) -> None:
+        """The sender's socket type has become known."""
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None: ...
 
-    def on_refused(self, flow: Flow) -> None: ...
+    def on_refused(self, flow: Flow) -> None:
+        """An attempt to connect, in the direction `flow`, was answered with a reset."""
 
     def on_end(self, stream: Stream) -> None: ...
 
-    def on_forgotten(self, stream: Stream, error: str) -> None: ...
+    def on_forgotten(self, stream: Stream, error: str) -> None:
+        """The connection leaves the table. `error` is why it was not read completely, or an empty string."""
 
 
 class Stream:
@@ -103,11 +111,13 @@ class Stream:
         self.stalls = 0
         """How often the receiver has reported that it can take no more bytes."""
         self.buffered_bytes = 0
+        """The bytes in memory at the last call of `update_buffered_bytes`."""
         self.zmtp = ZmtpReader(partial(listener.on_socket, self), partial(listener.on_message, self))
         self._delivered_bytes = 0
         """Number of bytes passed on."""
         self._held: list[tuple[int, bytes]] = []
-        """A heap by position; by sequence number as long as `first_sequence` is unknown."""
+        """The segments that came early, as a heap of (position, data). The position counts from the first byte of the
+        stream; while `first_sequence` is unknown, it is the sequence number."""
         self._held_bytes = 0
 
     @property
@@ -117,7 +127,7 @@ class Stream:
             return self.zmtp.error
         if self.first_sequence is None:
             return "midstream" if self._held else ""
-        # A FIN counts as one byte.
+        # The receiver has acknowledged bytes that the capture lacks. One more is no gap: a FIN counts as one byte.
         is_behind = (
             self.acknowledged is not None
             and 1 < (self.acknowledged - self.first_sequence - self._delivered_bytes) & _WRAP < _HALF
@@ -133,6 +143,7 @@ class Stream:
         )
 
     def begin(self, first_sequence: int) -> None:
+        """Set the sequence number of the first byte, unless it is known, and read the segments that were held."""
         if self.first_sequence is None:
             self.first_sequence = first_sequence & _WRAP
             held_segments = self._held
@@ -148,7 +159,7 @@ class Stream:
         self._held_bytes = 0
 
     def add(self, sequence: int, data: bytes) -> bool:
-        """Take a segment; return whether bytes may wait in memory now."""
+        """Take a segment. Return False if all of it was used, and True if bytes may be left in a buffer."""
         if (
             self.first_sequence is not None
             and sequence == (self.first_sequence + self._delivered_bytes) & _WRAP
@@ -185,6 +196,7 @@ class Stream:
         return self.buffered_bytes - before
 
     def give_up(self, error: str) -> None:
+        """Stop reading this direction, and free its buffers. An earlier error is kept in place of `error`."""
         self.zmtp.stop(self.error or error)
         self._held = []
         self._held_bytes = 0
@@ -207,6 +219,7 @@ class Connections:
     def __init__(
         self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None
     ) -> None:
+        """`late_socket_of` returns the survey's result for one direction of a late connection, or None."""
         self.now = 0.0
         """The time of the latest segment."""
         self.may_resume = False
@@ -221,6 +234,7 @@ class Connections:
         self._connection_count = 0
         self._buffered_bytes = 0
         self._forgotten: Counter[str] = Counter()
+        """The number of connections that have left the table, by their error."""
 
     def on_segment(
         self, time: float, flow: FourTuple, sequence: int, acknowledged: int, flags: int, data: bytes
@@ -230,7 +244,7 @@ class Connections:
         self.now = time
         stream = self._streams.get(flow)
         if flags & SYN:
-            sequence += 1
+            sequence += 1  # a SYN counts as one byte
             stream = self._on_syn(stream, Flow(*flow), sequence & _WRAP, connects=not flags & ACK)
         elif stream is None:
             if not data:
@@ -238,6 +252,7 @@ class Connections:
             stream = self._add_connection(Flow(*flow))
         if stream.first_sequence is None and data:
             self._try_to_resume(stream, sequence, data)
+        # The acknowledgment number of a reset is not used.
         if flags & _ACK_OR_RST == ACK:
             stream.reverse.acknowledged = acknowledged
             if flags >= STALLED:
@@ -310,7 +325,8 @@ class Connections:
         return stream
 
     def _make_room(self) -> None:
-        """Forget the older half of the connections that are no ZeroMQ, so that a port scan displaces nothing."""
+        """Forget connections until at least a tenth of the table is free. Those without a ZeroMQ handshake go first, so
+        that a port scan does not displace the system's own."""
         others = [stream for stream in self._open.values() if not stream.zmtp.socket]
         for stream in others[: CONNECTIONS_MAX // 2]:
             self._forget(stream)

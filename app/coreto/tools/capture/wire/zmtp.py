@@ -1,6 +1,10 @@
 """Reads one direction of a ZeroMQ connection: ZMTP 3.0 and 3.1 (ZeroMQ RFC 23 and RFC 37).
 
 A greeting is followed by frames. Nothing marks the start of a frame, so after invalid bytes the rest cannot be read.
+
+A frame has one byte of flags, its length in 1 byte (in 8 with the flag LONG), and its data. The flag MORE says that the
+message goes on in the next frame. A frame with the flag COMMAND belongs to no message; the first one, the handshake,
+names the type of the socket.
 """
 
 from __future__ import annotations
@@ -8,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 FRAME_BYTES_MAX = 1 << 20
-"""Of a longer frame, and of the frames of a message beyond this many bytes, only the beginning is kept."""
+"""Maximum bytes of one message that are kept. A frame that would exceed this keeps only `BEGINNING_BYTES`."""
 BEGINNING_BYTES = 256
 CLAIM_BYTES_MAX = 1 << 30
 """A frame that claims to be longer is taken for damage."""
@@ -66,7 +70,7 @@ def begins_greeting(data: bytes) -> bool:
 
 
 def are_compatible(socket: str, other: str) -> bool:
-    """Whether two sockets may be connected. A type that is unknown or a draft fits all."""
+    """Whether two socket types may be connected. An unknown type, or a draft type such as RADIO, fits every other."""
     return socket not in COMPATIBLE_TYPES or other not in COMPATIBLE_TYPES or other in COMPATIBLE_TYPES[socket]
 
 
@@ -216,7 +220,8 @@ class ZmtpReader:
         return position
 
     def _read_short_messages(self, data: bytes, position: int) -> int:
-        """Read whole messages of short frames, which is the usual case, with few steps."""
+        """A fast path for the usual case: read whole messages whose frames have under 256 bytes each. Return the
+        position at which `_read_frames` must go on."""
         size = len(data)
         start = position
         frames: list[bytes] = []
