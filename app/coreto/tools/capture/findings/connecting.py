@@ -24,19 +24,22 @@ from coreto.tools.capture.wire.tcp import Stream
 from coreto.tools.capture.wire.zmtp import COMPATIBLE_TYPES, are_compatible
 
 WATCHED_MAX = 10_000
+"""Maximum entries in each of the watcher's tables."""
 REFUSED_SECONDS = 10.0
 """Programs start in any order, so only a port that refuses connections for this long is reported."""
 RETRY_SECONDS = 0.7
 RETRIES_MIN = 8
-"""ZeroMQ tries again at once. By this rhythm its attempts are told from those of other programs on a machine."""
+"""ZeroMQ retries a refused connection several times a second. This many attempts, each within `RETRY_SECONDS` of the
+last, tell it from the other programs on a machine."""
 HANDSHAKE_SECONDS = 1.0
-"""An end that dislikes the other's socket closes the connection within this time."""
+"""A socket that rejects the other's type closes the connection within this time."""
 ATTEMPTS_MAX = 16
 """Maximum failed handshakes at one port whose programs are looked for."""
 SENDING_ONLY = ("PUB", "PUSH")
 """Sockets that wait for no reply, so that a program may close them in mid-handshake."""
 PORTS_SHOWN = 6
 SYSTEM_PORTS = 1024
+"""Ports below this belong to services such as HTTP, and are not taken for the project's."""
 
 
 class Port(NamedTuple):
@@ -54,10 +57,11 @@ class _Refusals:
 
 
 class ConnectionWatcher:
-    """Watches connections that come to nothing."""
+    """Watches the attempts to connect that fail. Here, the *client* is the end that connects, whatever its role."""
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
         self.connection_count = self.one_sided_count = 0
+        """`one_sided_count` counts the connections of which only one end's handshake was captured."""
         self.last_retry = 0.0
         """When a program last tried to connect to a ZeroMQ port that has closed."""
         self._findings = findings
@@ -66,15 +70,17 @@ class ConnectionWatcher:
         """Who has accepted a connection at a port, and with which socket if that is known."""
         self._refused: dict[tuple[str, Port], _Refusals] = {}
         self._mismatched: dict[tuple[Host, Port], tuple[float, str]] = {}
-        """The time, and the type of the socket that connects if it has named it."""
+        """The handshakes that seem to have failed for their socket types, by client and port: the time of the first,
+        and the client's socket type if it has named it."""
         self._not_zeromq: dict[tuple[Host, Port], float] = {}
         self._connection_counts: Counter[tuple[Host, Port]] = Counter()
         self._failed_handshakes: Counter[Port] = Counter()
         self._short_lived: set[tuple[str, Port]] = set()
-        """The machines that close sockets to a port at once, although nothing is wrong with their type. A handshake
-        that they break off without naming a type proves nothing."""
+        """The clients' addresses, with the port, that close connections right after opening them, although nothing is
+        wrong with the types. If such a client breaks a handshake off before naming its type, that is no sign of a
+        mismatch."""
         self._sources: dict[tuple[Host, Port], str] = {}
-        """The machine of each program in `_mismatched`."""
+        """The client's address for each entry of `_mismatched`."""
 
     def on_connection(self, direction: Direction) -> None:
         client_direction = direction.reverse if direction.listens else direction
@@ -84,7 +90,8 @@ class ConnectionWatcher:
         if len(self._listening) < WATCHED_MAX and len(self._connection_counts) < WATCHED_MAX:
             self._listening[port] = client_direction.receiver, client_direction.reverse.socket
             self._connection_counts[client_direction.sender, port] += 1
-        # Then the handshake that broke off may have been that of this very socket, closed too early.
+        # A client that failed earlier has now connected, with the same type of socket as far as is known. So the
+        # earlier handshake was probably just closed too early.
         time, socket = self._mismatched.get((client_direction.sender, port), (0.0, None))
         if socket in ("", client_direction.socket) and client_direction.stream.began - time > HANDSHAKE_SECONDS:
             del self._mismatched[client_direction.sender, port], self._sources[client_direction.sender, port]
@@ -146,7 +153,8 @@ class ConnectionWatcher:
             return
         if listener_type and peer.address:
             self._hosts.link(peer, Link(listener_type, True, port.number, host, ""))
-        # If the client's type is unknown, a broken handshake counts only at a port that has had no other connection.
+        # If the client's type is unknown, the failure counts only if that client has connected to the port at most
+        # once.
         if client_type or self._connection_counts[host, port] < 2:
             time, earlier_type = self._mismatched.get((host, port), (client_stream.began, ""))
             self._mismatched[host, port] = time, client_type or earlier_type
@@ -163,6 +171,7 @@ class ConnectionWatcher:
         self._findings.replace_all(("wrong_socket", "refused", "not_zeromq", "unreachable"), cases)
 
     def _unreachable_cases(self, now: float, unanswered_streams: Iterable[Stream]) -> list[Case]:
+        """Return a case for each host whose attempts to connect to a port of the project have long had no answer."""
         cases: dict[Key, Case] = {}
         for stream in unanswered_streams:
             source = write_address(stream.flow.source)
@@ -218,11 +227,14 @@ class ConnectionWatcher:
             yield Case(Key("wrong_socket", (host, peer), str(port.number)), time, fields=fields)
 
     def _refused_cases(self) -> Iterator[Case]:
+        """Yield a case for each port that has refused a ZeroMQ program for long, and has never accepted anybody."""
         for (source, port), refusals in self._refused.items():
             if refusals.last - refusals.first < REFUSED_SECONDS or port in self._listening:
                 continue
             known_host = self._hosts.by_address(source)
             if refusals.retries >= RETRIES_MIN or (known_host and known_host.links):
+                # If each machine is refused at the same port of the other, both call `connect` and neither calls
+                # `bind`.
                 opposite_attempt = self._machine_of(port.machine), Port(self._machine_of(source), port.number)
                 is_mutual = opposite_attempt in self._refused and source != port.machine
                 fields = self._port_fields(port)
@@ -235,6 +247,8 @@ class ConnectionWatcher:
                 yield Case(Key("refused", (client, listener), str(port.number)), refusals.first, fields=fields)
 
     def _port_fields(self, port: Port) -> dict[str, str]:
+        """Return the values for a sentence about a port: its number, and the other ports on which its machine
+        listens."""
         listeners = sorted(
             (number, socket)
             for (address, number), (_host, socket) in self._listening.items()

@@ -1,5 +1,10 @@
-"""Passes each captured message to the *watchers*, each of which looks for one kind of mistake, and itself watches
-heartbeats.
+"""Passes each captured message to the *watchers*, each of which looks for one family of mistakes.
+
+Three findings are made here, without a watcher of their own:
+
+no_heartbeat     a server sends no heartbeats to the reference
+clock_fell       a Lamport value is below the sender's last one on that connection
+clock_ignored    a Lamport value is below one that its sender had read
 """
 
 from __future__ import annotations
@@ -25,11 +30,12 @@ SLOW_CHECK_SECONDS = 2.0
 START_SECONDS = 3.0
 """A server registers within this time of its first request to the reference; later requests count as heartbeats."""
 START_REQUESTS = 3
-"""Requests to the reference beyond these register no server, and count as heartbeats."""
+"""A server needs at most this many requests to the reference to register; later requests count as heartbeats."""
 SILENT_SECONDS = 35.0
 SILENT_REPLIES = 30
+"""A server should have sent a heartbeat once it has run for `SILENT_SECONDS` and sent this many replies."""
 HEARTBEATS_OF_OTHERS = 3
-"""A heartbeat is due after this much time and work, or when another server has sent several with no more of both."""
+"""It also should have if another server has sent this many heartbeats, in a similar time and with similar work."""
 
 _RELAYS = ("broker", "proxy")
 
@@ -38,6 +44,8 @@ class Watchers:
     """Shows every message to the watchers, and from time to time lets them check for what has not happened."""
 
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], meaning: Meaning) -> None:
+        """`has_unread` says whether a host has a connection that could not be read, so that a missing message proves
+        nothing."""
         self.replies = self.publications = self.subscriptions = 0
         self.connecting = ConnectionWatcher(findings, hosts)
         self.requesting = RequestWatcher(findings, hosts, has_unread)
@@ -93,7 +101,7 @@ class Watchers:
         self.connecting.on_connection(direction)
         self.publishing.on_connection(direction)
         for host in (direction.sender, direction.receiver):
-            if host.connections <= 1:  # it has started again, and has forgotten what it was
+            if host.connections <= 1:  # it has probably started again, so its claim to be coordinator is void
                 self.coordinators.on_exit(host)
 
     def on_closed(self, direction: Direction, now: float) -> None:
@@ -161,7 +169,8 @@ class Watchers:
             return
         servers = [host for host in self._hosts.all if host.role == "server" and not host.is_socket]
         if any(link.peer.role == "unknown" and link.peer.addresses for link in reference.links):
-            # That socket may send anybody's heartbeats.
+            # A socket of an unknown program talks to the reference, and may send any server's heartbeats. So findings
+            # are only withdrawn here.
             servers = [host for host in servers if self._heartbeat_counts[host]]
         for server in servers:
             may_have_unseen_links = self._hosts.is_partial or server.addresses

@@ -1,7 +1,8 @@
-"""What is known about each *feed*: one connection from a publisher to a subscriber.
+"""The records that `publishing` and `subscribing` keep about each *feed*: one connection from a publisher to a
+subscriber.
 
-Lost publications show in two ways: a proxy sends fewer than it has received for a subscriber (`expected`), or a number
-in them skips values (`Numbering`).
+A publication that a full queue drops is in no capture, but its loss shows in two ways. A proxy sends a subscriber fewer
+publications than it has received for it (`Feed.expected`), or a serial number in them skips values (`Numbering`).
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ class Tally:
     count: int = 0
     time: float = 0.0
     message: str = ""
+    """The id of the first message."""
     topic: str = ""
 
     def add(self, message: WireMessage, count: int = 1) -> None:
@@ -47,8 +49,9 @@ class Subscription:
     topic: str
     time: float
     message: str
+    """The id of the message that subscribed."""
     was_named: bool
-    """Whether a reply had its topic just before."""
+    """Whether its topic was in a recent reply, such as a list of channels. Then the topic is not mistyped."""
     ended: float = float("inf")
     received: int = 0
     without_body: Tally = field(default_factory=Tally)
@@ -56,10 +59,11 @@ class Subscription:
     should_have_body: bool = False
     """Whether something has shown that they should have had a body."""
     with_longer_topic: Tally = field(default_factory=Tally)
-    """Publications whose topic continues the last word of this one."""
+    """Publications whose topic continues the last word of this one, as `anabela` continues `ana`."""
     requests: int = 0
+    """The number of answered requests, of any client, while it has brought nothing."""
     words: Counter[str] = field(default_factory=Counter)
-    """The answered requests while it brought nothing, and how many accepted ones had each word."""
+    """For each short text in those requests, the number of accepted requests that had it."""
 
 
 @dataclass(slots=True)
@@ -70,6 +74,7 @@ class Numbering:
     steps: int = 0
     """How often it rose by one."""
     jumps: int = 0
+    """How often it rose by more. `missing` counts the values that were skipped."""
     missing: Tally = field(default_factory=Tally)
 
 
@@ -80,24 +85,29 @@ class Feed:
     direction: Direction
     socket: PubSocket
     work_before: tuple[int, int]
-    """When it connected: the messages that the subscriber had sent, and the publications that anybody had received."""
+    """Two counts at the moment of connecting: the messages that the subscriber had sent, and the publications delivered
+    to any subscriber. Their growth shows whether the system has been busy since."""
     subscriptions: dict[bytes, Subscription] = field(default_factory=dict)
     topics: set[str] = field(default_factory=set)
     """The topics of the publications that it has carried."""
     sent: int = 0
     last: WireMessage | None = None
     numberings: dict[str, Numbering] | None = None
-    """None until two publications share a packet, which shows that they have waited in a queue."""
+    """The numbers that may count its publications, by their key. None until two publications share a packet: that shows
+    that they have waited in a queue, which could overflow."""
     expected: int = 0
     """How many publications a proxy has received for this subscriber."""
     behind_since: WireMessage | None = None
-    """The latest of them that arrived when all earlier ones had been sent: a loss begins there."""
+    """The latest expected publication that reached the proxy when all earlier ones had been sent. A loss begins
+    there."""
     expected_times: deque[float] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_MAX))
-    """When those arrived that are not yet sent."""
+    """The times at which the expected publications that are not yet sent reached the proxy."""
     excused: int = 0
-    """How many of them arrived just as a subscription began or ended."""
+    """How many expected publications may be missing without a fault, because a subscription was just beginning or
+    ending."""
 
     def expect(self, message: WireMessage) -> None:
+        """Note that the proxy has received a publication that it should send on this feed."""
         if self.expected <= self.sent + self.excused:
             self.behind_since = message
         self.expected += 1
@@ -109,8 +119,8 @@ class Feed:
         return count if count < IN_FLIGHT_MAX else self.expected - self.sent
 
     def follow_numbers(self, message: WireMessage) -> None:
-        """Keep track of the numbers that rise with each publication. One that does not, or is the Lamport value, is
-        dropped."""
+        """Keep track of the numbers that rise with each publication. Stop following one that fails to rise, or that is
+        the Lamport value."""
         numbers = message.payload.numbers
         if not numbers:
             text = b" ".join(frame[:WORD_MAX] for frame in message.frames[:3])

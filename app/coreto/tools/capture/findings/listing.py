@@ -1,6 +1,7 @@
-"""The list of findings, with causes before their effects.
+"""Keeps the findings that the watchers report, and sorts them so that causes come before their effects.
 
-A *case* is one occurrence of a finding. Later traffic may disprove a finding, which is then *withdrawn*.
+A *case* is one occurrence of a finding, such as one unanswered request. Later traffic may disprove a case, which is
+then *withdrawn*. Each change goes to the journal as a `Found` event.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ CASES_MAX = 20
 LOST_REQUESTS = ("no_delimiter", "same_routing_id", "second_peer", "unasked_reply", "unrouted")
 """A request that one of these findings explains is not reported as `unanswered`."""
 LOST_PUBLICATIONS = ("not_forwarded", "slow_joiner", "no_body", "no_publication", "queue_full")
+"""The findings that explain why publications did not arrive."""
 ORDER = (
     "unresolved",
     "wrong_socket",
@@ -46,7 +48,7 @@ ORDER = (
     "clock_fell",
     "clock_ignored",
 )
-"""A mistake that is earlier in this list can cause the later ones."""
+"""The codes of all findings. A mistake that is earlier in this list can cause the later ones."""
 
 _INFERRED_CODES = frozenset(
     {
@@ -106,12 +108,16 @@ class Findings:
         self.left_out: set[int] = set()
         """The hashes of the findings beyond `FINDINGS_MAX`."""
         self.is_live = False
+        """Whether Coreto runs the containers. Findings about its own visitor are then left out."""
         self._on_change = on_change
         self._findings: dict[Key, _Finding] = {}
         self._changed: dict[Key, None] = {}
+        """The findings that the next `report` passes on; a set that keeps its order."""
         self._last_number = 0
 
     def add(self, key: Key, time: float, message: str = "", lines: tuple[str, ...] = (), **fields: object) -> None:
+        """Add a case. `message` is the id of the message that shows it, `lines` are lines of a log, and `fields` are
+        the values for its sentence."""
         if key not in self._findings:
             if self.is_live and any(host.name == VISITOR for host in key.hosts):
                 return
@@ -138,7 +144,8 @@ class Findings:
         return {key.hosts[index] for key in self._findings if key.code in codes}
 
     def replace_all(self, codes: tuple[str, ...], cases: Iterable[Case]) -> None:
-        """Let `cases` be all findings with these codes. Of several with one key, the last counts."""
+        """Make `cases` the only findings with these codes, and withdraw the others. Of several cases with one key, the
+        last counts."""
         cases_by_key = {case.key: case for case in cases}
         for key in [key for key in self._findings if key.code in codes and key not in cases_by_key]:
             self.withdraw(key)
@@ -205,5 +212,6 @@ def rank_of(event: Found) -> float:
         return ORDER.index("gone")
     if event.finding == "refused" and event.fields.get("cause") == "exited":
         return ORDER.index("exited") + 0.5
+    # A mismatch with a `cause` is one in which a socket's type is unknown. It comes after those that name both.
     is_vague = event.finding == "wrong_socket" and "cause" in event.fields
     return ORDER.index(event.finding) + (0.1 if is_vague else 0.0)

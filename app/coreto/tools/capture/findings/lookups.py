@@ -1,8 +1,10 @@
-"""Finds host names that do not resolve, in DNS messages and in the logs of containers.
+"""Finds host names that do not resolve (the finding `unresolved`), in DNS messages and in the logs of containers.
 
-Docker answers for a running container inside the asker, where no capture sees it. Only the other questions cross the
-network, among them those for a container that has not started yet. In a live tap our own name server answers
-them, and knows every container. In a file, a name counts only when it is still asked for after `MISSING_SECONDS`.
+Docker resolves the name of a running container inside the container that asks, where no capture sees it. Only the other
+questions cross the network: those for a wrong name, and those for a container that has not started yet.
+
+When Coreto runs the project, its own name server knows all containers, so a failed lookup is reported at once. In a
+capture file the two cases look alike, so a name is reported only if it is still asked for after `MISSING_SECONDS`.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ _IN_LOG = re.compile(
     r"(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:|Could not resolve host:?|Failed to resolve) '?([\w.-]{1,253})"
     r"|lookup ([\w.-]{1,253})(?: on \S+)?: (?:no such host|server misbehaving)"
 )
+"""The error about an unknown host, as Node, Java, Go and others print it. One of the two groups is the name."""
 
 
 class LookupWatcher:
@@ -33,6 +36,8 @@ class LookupWatcher:
         self._resolved: set[str] = set()
         self._first_asked_at: dict[tuple[str, str], float] = {}
         self._failed: dict[str, dict[Host, str]] = {}
+        """For the first label of each reported name: the hosts that asked, each with the shortest spelling that it
+        used."""
 
     def on_lookup(self, client_address: str, lookup: Lookup, time: float) -> None:
         """Take a DNS message from or to the address `client_address`."""
@@ -43,8 +48,9 @@ class LookupWatcher:
             for host in self._failed.pop(label, ()):
                 self._findings.withdraw(Key("unresolved", (host,), label))
             return
+        # A name without a dot is meant to be a container's. A failure for any other counts only if a known host asked.
         is_short = "." not in lookup.name
-        # In a network without a way out, no answer comes at all.
+        # In a network that cannot reach the internet, no answer comes at all, so a repeated question must count too.
         is_unanswered = lookup.is_question and is_short and not self._hosts.is_live
         if is_unanswered or (lookup.failed and (is_short or self._hosts.by_address(client_address))):
             if len(self._first_asked_at) < NAMES_MAX:
@@ -60,7 +66,8 @@ class LookupWatcher:
             self.add(host, match[1] or match[2], time)
 
     def add(self, host: Host, host_name: str, time: float) -> None:
-        """Report a name, unless it is that of a container: it resolves only while that runs, which is no news."""
+        """Report a name, unless it is that of a known host: a container's name rightly fails while the container is
+        down."""
         label = _first_label(host_name)
         if not any(label == name.lower() for other in self._hosts.all for name in names_of(other)):
             self._report(host, host_name, time)

@@ -49,11 +49,11 @@ class ProgramWatcher:
         self._closed_at: dict[Host, float] = {}
         """When each host last closed a connection itself."""
         self._cut_off_at: dict[Host, float] = {}
-        """When each host first lost a connection that it needs, after its last message."""
+        """When a peer first closed a connection that this host had opened, after the host's last message."""
         self._in_unfamiliar_format: dict[tuple[Host, Host, str], WireMessage] = {}
         """The latest message from a host to another in a format that the other had not written until then."""
         self._crossed_formats: dict[tuple[Host, Host], tuple[WireMessage, WireMessage]] = {}
-        """The first request whose reply had another format."""
+        """For a host and another that it asks: the first request whose reply had another format, and that reply."""
 
     def on_closed(self, direction: Direction, now: float) -> None:
         for either_direction in (direction, direction.reverse):
@@ -78,6 +78,8 @@ class ProgramWatcher:
             self._crossed_formats.setdefault((request.author, reply.sender), (request, reply))
 
     def check(self, now: float, open_requests: Iterable[tuple[WireMessage, Direction]]) -> None:
+        """Bring the findings up to date. `gone` is only for capture files: in a live run, the engine reports each
+        exit."""
         hosts = self._hosts
         visible_hosts = [
             host for host in hosts.all if not host.is_socket and (not hosts.is_partial or host is hosts.vantage)
@@ -97,6 +99,7 @@ class ProgramWatcher:
         self._findings.replace_all(("same_name", "mixed_formats", "no_client", "gone", "silent"), cases)
 
     def _is_gone(self, host: Host, now: float) -> bool:
+        """Whether a host that serves, or was busy, has closed its connections while the rest of the system went on."""
         closed_at = self._closed_at.get(host, 0.0)
         _left_at, returned_at = host.last_outage
         is_back = host.connections or closed_at < max(host.last_time, returned_at)
@@ -104,18 +107,19 @@ class ProgramWatcher:
             return False
         unanswering_hosts = self._findings.hosts_named(-1, "unanswered")
         if host.role == "server" and any(other.role == "broker" for other in unanswering_hosts):
-            # The broker has nobody left to ask.
+            # Requests are stuck at the broker, so the server is missed, and there is no need to wait as long.
             return now - closed_at >= CRASH_SECONDS or any(other.connections for other in self._hosts.all)
         deadline = closed_at + max(GONE_SECONDS, 2 * host.longest_pause)
         return any(other.connected_until(now) >= deadline for other in self._hosts.all)
 
     def _is_silent(self, host: Host, now: float) -> bool:
+        """Whether a busy client or server has stopped sending for unusually long, although it is still connected."""
         deadline = host.last_time + max(SILENT_SECONDS, SILENT_FACTOR * host.longest_pause)
         if host.connected_until(now) < deadline or host.is_down or not _was_busy(host):
             return False
         if host.last_time <= self._cut_off_at.get(host, 0.0) < deadline:
             return False  # its socket may hold a message until the peer is back
-        if host.role == "server":  # it may only lack work
+        if host.role == "server":  # it may just have got no requests, unless another server is still working
             return any(
                 other.role == "server" and other.last_time >= deadline and other.replies for other in self._hosts.all
             )
@@ -143,7 +147,8 @@ class ProgramWatcher:
         for host in self._hosts.all:
             if host.role == "server" and not host.is_socket and (name := host.alias or _unlabelled_name(host)):
                 other = host_by_name.setdefault(name, host)
-                # Otherwise it is the same server, which has come back with another address.
+                # If the first had ended by then, the second is the same server, which has come back with another
+                # address.
                 if other is not host and (other.connections or other.ended > host.first_time + CRASH_SECONDS):
                     if other.last_time > host.first_time or other.first_time > host.first_time - SILENT_SECONDS:
                         yield Case(Key("same_name", (other, host)), host.first_time, fields={"name": name})
@@ -151,6 +156,8 @@ class ProgramWatcher:
                     host_by_name[name] = host
 
     def _mixed_formats(self) -> Iterator[Case]:
+        """Yield a case if a host got a format that it never writes and then ended or left the request unanswered, or if
+        a reply had another format than its request."""
         for (host, peer, format_name), message in self._in_unfamiliar_format.items():
             usual_format = _usual_format(peer)
             if (

@@ -27,17 +27,20 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import Host, WireMessage
 
 FEEDS_MAX = 1024
+"""Maximum open feeds that are watched."""
 UNWANTED_MAX = 10_000
 UNWANTED_BYTES_MAX = 8 << 20
 SETTLE_SECONDS = 0.25
 """A subscription that has crossed the network is in force after this long."""
 REPEATS_MIN = 3
-"""Fewer publications without a body may be signals, and fewer full TCP windows a short burst."""
+"""This many publications without a body, or reports of a full TCP window, are needed for a finding. Fewer may be
+intended signals, or a short burst."""
 STEPS_MIN = 100
 STEPS_PER_JUMP = 3
 STEPS_PER_JUMP_FILTERED = 200
-"""A number counts publications if it rises by one this often. Publications on other topics make it jump too, so it
-takes longer runs if the subscriber filters and reads fast enough."""
+"""A number is taken for a serial number if it has risen by one `STEPS_MIN` times, and `STEPS_PER_JUMP` times for each
+jump. If the subscriber takes only some topics and is not slow, the other topics explain jumps too, so the higher ratio
+applies."""
 
 _CODES = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOST_PUBLICATIONS)
 
@@ -87,11 +90,13 @@ class PublicationWatcher:
             self.subscribing.on_closed(feed)
 
     def on_subscription(self, message: WireMessage, direction: Direction) -> None:
+        """Note that a subscription begins or is cancelled. The socket's model has already applied it."""
         feed = self._feeds.get(direction.reverse)
         topic = message.frames[0][1:]
         if feed is None:
             return
         subscription = feed.subscriptions.get(topic)
+        # It was cancelled. The proxy may rightly drop what it has not yet sent.
         if topic not in feed.socket.topics:
             feed.excused += feed.in_flight(message.time)
             if subscription:
@@ -147,13 +152,15 @@ class PublicationWatcher:
             self._unwanted_bytes += message.size
 
     def check(self, now: float, *, is_over: bool) -> None:
+        """Report the publications that no subscriber wanted, and then judge every feed."""
         while self._unwanted:
             message, topic = self._unwanted[0]
             if now - message.time < FORWARD_SECONDS:
                 break
             self._unwanted.popleft()
             self._unwanted_bytes -= message.size
-            # An XSUB may have subscribed for a reader that the capture does not show.
+            # The proxy asked for this topic, although no subscriber in the capture did. So it has one that is not
+            # captured.
             is_for_unseen = (
                 message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
             )
@@ -167,7 +174,8 @@ class PublicationWatcher:
         self._findings.replace_all(_CODES, self.subscribing.revised(cases))
 
     def _outlet_type_of(self, proxy: Host) -> str:
-        """Return the type of a proxy's one publishing socket, if the capture shows all that it passes on."""
+        """Return the type of a proxy's one publishing socket, if the capture shows all that the proxy passes on.
+        Otherwise return an empty string: a publication that is not seen to leave the proxy then proves nothing."""
         outlets = {(link.socket, link.port, link.is_inferred) for link in proxy.links if "PUB" in link.socket}
         lacks_clients = any(host.role == "broker" and host.has_one_port for host in self._hosts.all)
         is_partial = self._hosts.is_partial or lacks_clients or self._has_too_many_feeds or self._has_unread(proxy)
@@ -188,8 +196,8 @@ class PublicationWatcher:
         ]
 
     def _full_queue(self, feed: Feed, now: float) -> Iterator[Case]:
-        """Yield a case if a proxy passed on fewer publications than it owed, if their numbers skip, or if the reader
-        stalls."""
+        """Yield a case if a proxy passed on fewer publications than it should have, if their serial numbers skip, or if
+        the subscriber's TCP window was full several times."""
         direction = feed.direction
         key = Key("queue_full", (direction.sender, direction.receiver))
         if first_unsent := feed.behind_since:
@@ -215,8 +223,8 @@ class PublicationWatcher:
             self.gaps[direction.receiver] = missing
 
     def _without_body(self, feed: Feed) -> Iterator[Case]:
-        """Yield a case for a topic that usually comes alone, if a body was due. It may also be a signal, such as
-        `reload`."""
+        """Yield a case for a topic that is usually published without a body, if there is evidence that it should have
+        one. Without such evidence it goes to `signals`: a bare topic such as `reload` may be intended."""
         publisher = feed.direction.sender
         for subscription in feed.subscriptions.values():
             # If topic and body are two messages, every second message is a bare topic.
@@ -250,6 +258,7 @@ def _tally_odd_shape(subscription: Subscription, message: WireMessage, previous:
     """Count a publication that lacks its body, or whose topic only begins with the subscribed word."""
     subscribed_topic = subscription.topic
     topic = message.topic
+    # A subscription to everything shows both halves if topic and body were sent as two messages by mistake.
     if not subscribed_topic:
         if (
             not topic

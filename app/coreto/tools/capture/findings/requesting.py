@@ -1,10 +1,12 @@
 """Finds where a request or its reply was lost: in the socket that dropped it, or else in the program that kept it.
 
-For the first group of findings, the models in `delivery` have said that a socket drops the message:
+These findings come from the models in `delivery`, which say that a socket drops the message:
 
     no_delimiter, unasked_reply     the envelope is wrong, or a REQ socket did not wait for this reply
     not_a_subscription              a PUB socket got a message that is no subscription
     same_routing_id, second_peer    a socket serves only one of two connections, which are then *contested*
+
+These are about a request that was accepted, but has no reply:
 
     unanswered                      a request has waited too long
     no_server                       it waits at a ROUTER to which nothing else is connected
@@ -31,10 +33,12 @@ REPLY_SECONDS = 3.0
 SLOW_FACTOR = 2
 SLOW_MEMORY_SECONDS = 60.0
 REPLY_SECONDS_MAX = 30.0
-"""In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
+"""In a slow system, a request may wait `SLOW_FACTOR` times as long as the slowest reply of the last
+`SLOW_MEMORY_SECONDS` took, up to this maximum."""
 LAST_REPLY_SECONDS = 0.5
 LAST_REPLY_FACTOR = 10
-"""At the end of a capture it does so earlier, after `LAST_REPLY_FACTOR` times as long as any other request took."""
+"""At the end of a capture, a request counts as unanswered sooner: after this many times the duration of the slowest
+reply, but at least `LAST_REPLY_SECONDS`."""
 WAITED_SECONDS = 0.05
 """A client that closes its socket this soon after its request has not waited for the reply."""
 
@@ -45,8 +49,8 @@ _CODES = {
     "displaced_reply": "unasked_reply",
     "not_a_subscription": "not_a_subscription",
 }
-"""The finding for each cause of the model that is a mistake in the message itself. A `late_reply` is none: its
-asker has timed out and asked again, and drops it on purpose."""
+"""The finding for each cause from `delivery` that is a mistake in the message itself. `late_reply` is not among them:
+the asker has timed out and asked again, and drops that reply on purpose."""
 
 
 @dataclass(slots=True)
@@ -55,7 +59,9 @@ class _Contested:
 
     first: WireMessage
     as_second: int = 0
+    """How many came while an earlier connection held the id. These are dropped by default."""
     as_replaced: int = 0
+    """How many came after a later connection with the id. These are dropped with ZMQ_ROUTER_HANDOVER."""
 
 
 class RequestWatcher:
@@ -83,13 +89,14 @@ class RequestWatcher:
                 contested.as_second += socket.is_second
                 contested.as_replaced += socket.is_replaced
         elif code := _CODES.get(message.dropped):
-            # A broker passes on the envelope that it gets.
+            # A broker passes on the envelope that it gets. If that was already missing, the author is at fault.
             sender = message.author if message.origin and not message.origin.envelope else message.sender
             key = Key(code, (sender, message.receiver), message.dropped)
             fields = {"socket": message.receiver_socket, "cause": message.dropped}
             if message.dropped == "displaced_reply":
                 fields["relaxed"] = message.receiver.name
             self._findings.add(key, message.time, message.id, (), **fields)
+            # The dropped message was probably the reply to the latest open request, which then needs no second finding.
             if code == "no_delimiter" and direction.reverse.open_requests:
                 request = next(reversed(direction.reverse.open_requests.values()))[-1]
                 request.is_reply_dropped = True
@@ -123,7 +130,8 @@ class RequestWatcher:
         return not has_gone_on and not self.is_explained(request, direction)
 
     def mute_routers(self) -> list[Host]:
-        """Return the programs that only read from DEALER sockets. They owe no reply, but may have tried to send one."""
+        """Return the programs that receive from DEALER sockets with a ROUTER, and send nothing. That may be intended,
+        or their replies may have been dropped for a wrong routing id."""
         mute_hosts = [
             host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)
         ]
@@ -134,6 +142,7 @@ class RequestWatcher:
         ]
 
     def check(self, now: float, open_requests: Iterable[tuple[WireMessage, Direction]], *, is_over: bool) -> None:
+        """Report the requests that have waited too long. `open_requests` are oldest first, and each is judged once."""
         if self._contested:
             self._check_contested(now, is_over=is_over)
         timeout = REPLY_SECONDS
@@ -147,7 +156,8 @@ class RequestWatcher:
             is_young = now - request.time < timeout
             if is_young and not is_over:
                 break
-            # No reply can come over a connection that the other end has closed; but all may have been stopped at once.
+            # No reply can come over a connection that the other end has closed. That counts only if the asker is still
+            # connected elsewhere, because otherwise the whole system may just have been stopped.
             is_lost = direction.reverse.stream.closes and request.author.connections > 0
             if request.number > self._last_checked_number and (not is_young or is_lost):
                 self._last_checked_number = request.number
@@ -177,14 +187,16 @@ class RequestWatcher:
         """Return the finding about a request without a reply, or an empty string."""
         receiver = request.receiver
         until = direction.open_until(now)
-        if request.was_forwarded:  # it is reported where it got stuck, unless its reply has come back this far
+        # A request that was passed on is reported at the hop where it got stuck. This hop is at fault only if the reply
+        # has come back to the broker.
+        if request.was_forwarded:
             is_back = 0 < request.reply_time <= until - LAST_REPLY_SECONDS
             return (
                 "unrouted" if is_back and (request.sender_socket, direction.reverse.socket) == ("REQ", "ROUTER") else ""
             )
         is_strict = request.sender_socket == "REQ" or request.receiver_socket == "REP"
         if not is_strict and (request.origin is None or request.origin.answered):
-            return ""  # DEALER and ROUTER owe each other no reply
+            return ""  # between DEALER and ROUTER, a message need not be answered
         if direction.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
             return ""  # the asker did not wait, and the other does answer those who do
         is_alone = not receiver.sent and all(

@@ -1,10 +1,12 @@
-"""Finds two servers that both take themselves for the coordinator.
+"""Finds two servers that both take themselves for the coordinator (the finding `two_coordinators`).
 
-When servers start one after the other, each may announce itself, and the earlier ones give way without a word. So an
-earlier coordinator still competes only if the later announcement never reached it, or if it announces itself again.
+A *claim* is a server's announcement of itself. Two claims by different servers form a *pair*. A pair alone is no
+mistake: when servers start one after the other, each may announce itself, and the earlier ones give way without sending
+anything. So a pair is reported only if the later claim never reached the earlier server, or if the pair is *contested*.
 
-A *claim* is a server's announcement of itself. Two claims by different servers form a *pair*, which is *contested* if
-the earlier server claims again late, or too often.
+In the bully algorithm, a server of higher rank answers a claim at once with its own. Such an *objection* is correct,
+and just reverses the pair. The pair is contested if the earlier server claims again later than that, or if the two keep
+objecting to each other.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ YIELD_SECONDS = 3.0
 """Seconds that a coordinator has to give way to another one."""
 OBJECTION_SECONDS = 1.5
 OBJECTIONS_MAX = 3
-"""A server that outranks the new coordinator takes over this soon, and not again and again."""
+"""An objection comes within `OBJECTION_SECONDS` of the other's claim, and two servers exchange at most this many."""
 
 
 @dataclass(slots=True)
@@ -44,14 +46,17 @@ class CoordinatorWatcher:
         self.claims: dict[Host, Announcement] = {}
         """The latest announcement of each host that takes itself for the coordinator."""
         self.announcements: dict[Announcement, WireMessage] = {}
-        """The latest ones, each with the first message of its kind."""
+        """The latest announcements, each with the first message of its shape, which `_forget_misread` classifies
+        again."""
         self._examples: dict[Shape, WireMessage] = {}
         self._findings = findings
         self._hosts = hosts
         self._meaning = meaning
         self._pairs: dict[tuple[Host, Host], _ClaimPair] = {}
+        """By the earlier and the later claimant."""
         self._last_heard_at: dict[tuple[Host, Host], float] = {}
-        """When a claimant last got a message of another host on the topic, or directly."""
+        """For a claimant and another host: when it last got that host's message, directly or on the topic of
+        elections."""
 
     def on_message(self, message: WireMessage) -> None:
         """Take a message from or to a claimant."""
@@ -93,6 +98,8 @@ class CoordinatorWatcher:
                         self._findings.withdraw(Key("two_coordinators", hosts))
 
     def _on_announcement(self, announcement: Announcement) -> None:
+        """Record a claim, and pair it with that of every other connected claimant. A server that announces another one
+        has given way."""
         sender = announcement.sender
         if not announcement.is_own:
             self._step_down(sender)
@@ -101,10 +108,13 @@ class CoordinatorWatcher:
             if other is sender or not other.connections or earlier.name == announcement.name:
                 continue
             pair = self._pairs.get((sender, other))
+            # Without a pair in which the sender is the earlier claimant, it is the later one. With one, it claims
+            # again: that is a contest if it is late or one objection too many, and otherwise an objection.
             if pair is None:
                 reverse_pair = self._pairs.setdefault((other, sender), _ClaimPair(earlier, announcement))
                 if not self._is_proven(reverse_pair):
-                    reverse_pair.later = announcement  # it may have heard the first announcement, and miss this one
+                    # The other server may have heard the sender's first claim, and still miss this one.
+                    reverse_pair.later = announcement
             elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
                 pair.is_contested = True
             elif not pair.is_contested and not self._findings.has(Key("two_coordinators", (sender, other))):

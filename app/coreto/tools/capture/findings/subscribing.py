@@ -1,8 +1,9 @@
 """Finds why a subscriber gets nothing.
 
-A PUB socket drops what nobody has subscribed to, so such a publication is in no capture, and a quiet topic is no
-mistake. So the subscription is followed towards the publisher, to the place where it ends. If it arrives there, only a
-contradiction shows a loss: requests name a channel again and again, and its subscriber receives nothing.
+A subscription that brings nothing is *quiet*. That alone is no mistake, since nobody may have published on its topic.
+And if somebody has, a PUB socket that lacks the subscription drops the publication before any capture sees it. So this
+file follows the subscription towards the publisher, and looks for the place where it ends. If it does arrive, a loss
+shows only by a contradiction: requests name a channel again and again, and its subscriber receives nothing.
 
 The codes of its findings:
 
@@ -34,7 +35,9 @@ from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.network import write_address
 
 COUNTING_MAX = 512
+"""About how many subscriptions have the words of requests counted for them at one time."""
 COMPARED_MAX = 16
+"""Maximum quiet subscriptions of a feed, and words of a subscription, that are examined."""
 WORDS_MAX = 512
 QUIET_SECONDS = 5.0
 """A subscription that has just been made has brought nothing yet, so it is judged only after this long."""
@@ -42,7 +45,7 @@ BRIEF_SECONDS = 0.1
 BRIEF_MIN = 3
 """This many connections of a publisher that end this soon show that it opens a socket for each message."""
 UNUSED_MIN = 8
-"""So do this many that stay open, if they did not begin together."""
+"""The same is shown by this many connections that stay open and unused, if they were opened one after the other."""
 WORK_MIN = 8
 """Messages that a program has sent, or that others have received, before its silent SUB socket is reported."""
 NAMED_MIN = 5
@@ -60,6 +63,7 @@ class SubscriptionWatcher:
         self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str
     ) -> None:
         self.deliveries = 0
+        """The number of publications that have reached a subscriber other than a proxy."""
         self.undecided: dict[Host, str] = {}
         """A topic of each subscriber that got nothing on a connection, for no reason that the capture shows."""
         self._findings = findings
@@ -69,9 +73,13 @@ class SubscriptionWatcher:
         self._watched_subscriptions: list[Subscription] = []
         self._recent_replies: deque[WireMessage] = deque(maxlen=16)
         self._subscribed: set[tuple[Host, ...]] = set()
+        """Each subscriber and publisher between which any subscription was seen."""
         self._unused_connections: dict[tuple[Host, Host], Tally] = {}
+        """For a publisher and a subscriber, the connections that the publisher seems to have opened for one message
+        each."""
 
     def begin(self, message: WireMessage) -> Subscription:
+        """Return the record of a new subscription, and begin to count the words of requests for it."""
         was_named = any(message.frames[0][1:] in reply.body for reply in self._recent_replies)
         subscription = Subscription(message.topic, message.time, message.id, was_named)
         self._subscribed.add((message.sender, message.receiver))
@@ -123,13 +131,15 @@ class SubscriptionWatcher:
                 tally.count = max(tally.count, len(times))
 
     def _ends_of(self, feed: Feed) -> tuple[Host, Host]:
+        """Return the publisher and the subscriber. Single sockets on a shared address count as one publisher."""
         direction = feed.direction
         if direction.sender.is_socket:
             return self._hosts.program_at(write_address(direction.stream.flow.source)), direction.receiver
         return direction.sender, direction.receiver
 
     def judge(self, feed: Feed, now: float, *, is_last: bool) -> Iterator[Case]:
-        """Yield the place at which the first quiet subscription of a connection ends, if the capture shows one."""
+        """Yield a case if the capture shows why the first quiet subscription of a feed brings nothing. `is_last`: the
+        connection or the capture has ended."""
         direction = feed.direction
         reader = direction.receiver
         peer = direction.sender
@@ -193,8 +203,9 @@ class SubscriptionWatcher:
         return True
 
     def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, subscription: Subscription, **fields: str) -> Case:
-        """Return a case about a subscription. It names the socket that filters: behind an XSUB, that of the
-        publisher."""
+        """Return a case about a subscription. Its fields name the socket that applies the subscriptions: that of the
+        original publishers if a proxy forwards subscriptions to them through an XSUB, and otherwise that of this
+        feed."""
         inlets = self._feeds_by_host[feed.direction.sender].inlets if feed.direction.sender.role == "proxy" else ()
         sources = [
             source.direction
@@ -221,8 +232,8 @@ class SubscriptionWatcher:
         )
 
     def _is_mute(self, peer: Host) -> bool:
-        """Whether it has sent nothing, although it exists only to publish. Of a proxy or of a socket on a shared
-        address, that is known only if no program does anything else."""
+        """Whether a host has sent nothing, although it has only sockets for publications. For a proxy or a host on a
+        shared address, the real publisher is unknown, so the same must hold for all hosts."""
         hosts = self._hosts.all if peer.role == "proxy" or peer.addresses or peer.is_socket else [peer]
         sockets = {link.socket.removeprefix("X") for host in hosts for link in host.links}
         return not any(host.sent for host in hosts) and sockets <= {"PUB", "SUB"}
@@ -238,7 +249,9 @@ class SubscriptionWatcher:
         return host not in failed_hosts and not (host.addresses and failed_hosts)
 
     def _wrong_topic(self, feed: Feed, quiet_subscriptions: list[Subscription], now: float) -> Case | None:
-        """Look for a subscription that misses what it is meant for. Examples, in the order in which they are tried:
+        """Look for a subscription that misses what it is meant for.
+
+        These examples are in the order in which they are tried, each with the `cause` of its case:
 
         subscribed to `geral`, or `gerall`; accepted requests name `geral`, and nothing arrives    same, alike
         subscribed to `Geral`; the publisher has sent `geral` to others                             spelling
@@ -255,6 +268,7 @@ class SubscriptionWatcher:
         make_case = partial(
             self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed
         )
+        # The words in the hosts' first requests, which are mostly logins.
         user_names = {word for host in self._hosts.all for words in host.first_words.values() for _key, word in words}
         for subscription in overdue:
             if word := _intended_channel(feed, subscription, user_names):
@@ -276,8 +290,11 @@ class SubscriptionWatcher:
         )
 
     def _has_waited(self, feed: Feed, subscription: Subscription, now: float) -> bool:
-        """Whether a subscription has long brought nothing. Elections are rare, and a longer subscription of the same
-        socket may have been credited with the publications."""
+        """Whether a subscription has brought nothing for long enough to be suspicious.
+
+        That never holds for the empty topic, or for that of elections, which are rare. Nor does it if the feed has
+        carried a matching topic, which a longer subscription was credited with.
+        """
         if subscription.topic in ("", self._election_topic) or any(
             matches(subscription.topic, topic) for topic in feed.topics
         ):
@@ -324,12 +341,9 @@ def _intended_channel(feed: Feed, subscription: Subscription, user_names: set[st
     is_known = subscription.was_named or text in subscription.words
     for word, count in subscription.words.most_common(COMPARED_MAX):
         has_arrived = any(_has_word(topic, word) for topic in feed.topics)
-        is_due = (
-            count >= NAMED_MIN and word not in user_names and not has_arrived
-        )  # `user_names` are users, and no channels
-        is_mistyped = (
-            is_due and not is_known and _is_similar(text, word)
-        )  # `gerall`; but `sala2` may be another channel
+        is_due = count >= NAMED_MIN and word not in user_names and not has_arrived
+        # `gerall` is taken for `geral`. But `sala2` is no mistyped `sala1` if it occurs in other messages too.
+        is_mistyped = is_due and not is_known and _is_similar(text, word)
         if is_mistyped or (is_due and _has_word(text, word)):
             return word
     return ""
