@@ -33,6 +33,7 @@ export default function shownAfter(frames) {
     promised: page.state.ballots.at(-1)?.promised,
     epoch: page.state.epoch,
     lives: eachServer(({ life }) => life),
+    silentSince: eachServer(({ life, since }) => (life === "unknown" ? since : null)),
     epochs: eachServer(({ epoch }) => epoch),
     clocks: eachServer(({ clock }) => clock),
     commits: eachServer(({ log }) => log?.commit),

@@ -263,3 +263,13 @@ def test_killed_nats_server_is_not_shown_as_a_server_of_the_chat():
     server = RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=1, reason="", time=1.0)
     killed = FaultChanged(role="cluster", lane="cluster", fault="kill", target="n1", time=2.0)
     assert folded([server, killed])["lives"] == {"s1": "up"}
+
+
+@pytest.mark.parametrize(("earlier_check_time", "since"), [(None, 0), (98.0, 100.0), (5.0, 0)])
+def test_silence_has_a_beginning_only_if_a_check_has_just_reached_the_server(earlier_check_time, since):
+    (frame,) = frames_of_journal(with_own_times(reign("s3", 1, 1.0)))
+    earlier = earlier_check_time and measurement_of(assess(observed()), earlier_check_time)
+    later = measurement_of(assess(observed(["s2", "s3"])), 100.0)
+    replace = msgspec.structs.replace
+    frames = [replace(frame, measured=earlier), replace(frame, number=frame.number + 1, told=[], measured=later)]
+    assert fold(frames)["silentSince"] == {"s1": since, "s2": None, "s3": None}

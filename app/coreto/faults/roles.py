@@ -16,8 +16,8 @@ KillPoint = Literal["before-persist", "after-persist", "mid-batch"]
 """The point in the next write at which a server is killed (see `KILL_POINTS`)."""
 KILL_POINTS: dict[str, str] = {
     "before-persist": N_("before its next write is stored"),
-    "after-persist": N_("when its next write is stored, before it sends any message about it"),
-    "mid-batch": N_("when its next write is stored and the first message about it is on its way"),
+    "after-persist": N_("as soon as its next write is stored"),
+    "mid-batch": N_("when its next write is stored, and it has sent one more message"),
 }
 KILL_POINT_FLAG = "--at"
 BLANK_FLAG = "--blank-disk"

@@ -139,10 +139,11 @@ class LoggedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     stamp: int
     """The Lamport value of the entry."""
     kind: str
-    """noop, config, or the kind of the command; a `place` that joins or leaves a channel is `join` or `leave`."""
+    """noop, config, or the kind of the command; a `place` that joins or leaves a channel is `join` or `leave`.
+    A request that an earlier entry has too is a `repeat`."""
     user: str = ""
     topic: str = ""
-    """The channel, or the receiver of a direct message."""
+    """The channel, or the receiver of a direct message. For a `repeat`, the index of the earlier entry."""
     time: float = 0.0
     """The time that is stored in the entry: the coordinator's application clock, in Unix seconds."""
 

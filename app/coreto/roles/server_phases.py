@@ -36,6 +36,7 @@ from coreto.core.effects import (
 from coreto.core.interfaces import DamageError
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
+from coreto.journal.traffic_events import LogChanged
 from coreto.journal.wall_clock import wall_time
 from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
@@ -349,5 +350,14 @@ class Serving:
             self._storage_faults.before_persist(effect)
             self._store.persist(effect)
         self._has_written = True
+        if self._storage_faults.cut and effect.log:
+            self._report_last_write()
         self._storage_faults.after_persist(effect)
         self.node.persisted(effect.number, now)
+
+    def _report_last_write(self) -> None:
+        """Record that the log is on the disk: an injected fault kills the server before the node can report that."""
+        if self._traffic and self._stream is None:
+            last, commit = self.node.log.last.index, self.node.replica.commit_index
+            name = self.node.identity.name
+            self._recorder.note(LogChanged(role="server", name=name, last=last, durable=last, commit=commit))

@@ -13,7 +13,7 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.replica import Replica
 from coreto.journal.traffic_events import LogChanged, LoggedEntry, TimerSet
-from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand
+from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand, Position
 
 ENTRIES_MAX = 12
 """Number of entries at the end of the log that a report lists."""
@@ -21,6 +21,8 @@ REPORTS_PER_SECOND = 30.0
 """Maximum average rate of reports about the log. A busy server skips some states of its log."""
 REPORT_BURST = 100.0
 """Maximum reports in a burst: the size of the token bucket that enforces this rate."""
+REQUESTS_MAX = 500
+"""Number of reported requests that are remembered, to recognise a repeat."""
 
 
 class _TimerReport(NamedTuple):
@@ -43,6 +45,8 @@ class StateReports:
         self._entries: deque[LoggedEntry] = deque(maxlen=ENTRIES_MAX)
         self._last = POSITION_ZERO
         """The position of the last of `_entries`."""
+        self._first_positions: dict[int, Position] = {}
+        """The first entry of each of the latest reported requests, by the hash of the request."""
         self._reported_indexes = (-1, -1)
         """The durable index and the commit index in the previous report."""
         self._reported_timer: _TimerReport | None = None
@@ -88,13 +92,34 @@ class StateReports:
         else:
             self._entries.clear()
         for index, entry in log.entries(first, log.last.index):
-            epoch = log.position_at(index).epoch
+            position = log.position_at(index)
+            epoch = position.epoch
             owner = log.name_of(epoch.replica)
             kind, user, topic = _describe(entry)
+            if (first_index := self._first_index_of(entry, position)) != index:
+                kind, user, topic = (
+                    "repeat",
+                    "" if kind == "message" else user,
+                    str(first_index),
+                )  # a direct one is private
             time = round(entry.time, 3)
             self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, kind, user, topic, time))
         self._last = log.last
         return tuple(self._entries)
+
+    def _first_index_of(self, entry: Entry, position: Position) -> int:
+        """Return the index at which this log first has the request of the entry at `position`."""
+        body = entry.body
+        if not isinstance(body, Command) or body.kind in ("open", "place") or not (body.id or body.key.is_from_broker):
+            return position.index
+        request = hash((body.id or body.key[:2], body.kind, body.user, body.target, body.text))
+        first = self._first_positions.get(request)
+        if first is not None and first.index <= position.index and self._log.matches(first):
+            return first.index
+        self._first_positions[request] = position
+        if len(self._first_positions) > REQUESTS_MAX:
+            del self._first_positions[next(iter(self._first_positions))]
+        return position.index
 
     def _report_timer(self, now: float) -> None:
         kind, value = self._current_timer()

@@ -16,7 +16,7 @@ export const wearsRoof = (role) => isPresent(role) && role.part === "coordinator
 const SIGNS = { down: "✕", paused: "‖", unknown: "?" };
 
 /** "follower", "✕ down" … A learner is always called one; the sign says what has happened to it. @param {Role} role */
-export function partOf({ name, life, part, contact }) {
+export function partOf({ name, life, part, contact, hasLostDisk }) {
   const { parts } = frameTexts();
   if (isExternal(page.state, name)) return parts.external;
   const learner = isLearner(page.state, name) && parts.learner;
@@ -24,6 +24,7 @@ export function partOf({ name, life, part, contact }) {
   if (isCutOff(page.state, name)) return `✂ ${learner || parts.cutOff}`;
   if (contact === "silent") return `${SIGNS.unknown} ${learner || parts.unknown}`;
   if (learner) return learner;
+  if (hasLostDisk) return parts.blank;
   if (contact === "unknown" || isUnclassified(page.state, name)) return parts.unsure;
   return Object.hasOwn(parts, part) ? parts[part] : part;
 }
@@ -35,10 +36,10 @@ export const partLook = (role) => (role.life !== "up" || role.contact === "silen
 export const lookOf = ({ name, life }) => (isLearner(page.state, name) || isExternal(page.state, name) ? `${life} learner` : life);
 
 /** "since 12:00:03" for a server that cannot be reached, or "". @param {Role} role */
-export const unknownSince = ({ life, since }) => (life === "unknown" ? frameTexts().since(timeOfDay(since)) : "");
+export const unknownSince = ({ life, since }) => (life === "unknown" && since ? frameTexts().since(timeOfDay(since)) : "");
 
 /** "lab-03: not answering since 12:00:03", for each server that cannot be reached. */
-export const unknownSentences = () => unknownServers(page.state).map(({ name, since }) => frameTexts().unknown(name, timeOfDay(since)));
+export const unknownSentences = () => unknownServers(page.state).map(({ name, since }) => (since ? frameTexts().unknown(name, timeOfDay(since)) : `${name}: ${frameTexts().parts.unknown}`));
 
 /** The machine of a server, if there are several. @param {{ role: Role }} props */
 export const Host = ({ role: { host } }) =>

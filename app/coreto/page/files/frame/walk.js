@@ -55,12 +55,19 @@ export function NextButton({ begin }) {
   return html`<button class="primary next" title=${label} onClick=${nextStep}><kbd>${texts.space}</kbd><span>${label}</span></button>`;
 }
 
-/** A row of numbered phases; those before `now` (from 1) are done. @param {{ names: string[], now: number }} props */
-export const Phases = ({ names, now }) => html`<ol class="phases">
+/** @type {Record<string, string>} */
+const PHASE_SIGNS = { done: "✓", skipped: "–" };
+
+/**
+ * A row of numbered phases. Without `marks`, those before `now` (from 1) are done.
+ * @param {{ names: string[], now: number, marks?: string[], skipped?: string }} props `skipped`: the word for that mark
+ */
+export const Phases = ({ names, now, marks, skipped }) => html`<ol class="phases">
   ${names.map((name, index) => {
     let state = "";
     if (index + 1 < now) state = "done";
     if (index + 1 === now) state = "now";
-    return html`<li class=${state} aria-current=${state === "now" ? "step" : undefined}><span><i class="num">${state === "done" ? "✓" : index + 1}</i><b>${name}</b></span></li>`;
+    state = marks?.[index] ?? state;
+    return html`<li class=${state} aria-current=${state === "now" ? "step" : undefined} title=${state === "skipped" ? skipped : undefined}><span><i class="num">${PHASE_SIGNS[state] ?? index + 1}</i><b>${name}</b></span></li>`;
   })}
 </ol>`;

@@ -12,7 +12,7 @@ import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../fram
 import { isStale, statusSentence } from "../frame/status.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
-import { ANNOUNCEMENT, PRE_VOTE, ballotOf, exchangeOf, isConcluded, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
+import { ANNOUNCEMENT, PRE_VOTE, ballotOf, beginningOf, electionUpTo, exchangeOf, isConcluded, phaseMarks, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
 import { cutName, epochName, isCut, majorityOf, servers, votersOf } from "../model/cluster.js";
 import { currentCheck, quorum } from "../model/health.js";
 import { drawnServers } from "../model/machines.js";
@@ -57,6 +57,12 @@ function currentEvent(story) {
   const shown = !app.player.live || page.isScript ? latest : told.findLast(({ event }) => event.event !== "call_started");
   const { name, candidate, answered = [], denied = [] } = shown?.event ?? { name: "", candidate: "", answered: [], denied: [] };
   return [name, candidate, ...answered, ...denied].some(isUnknown) ? undefined : shown;
+}
+
+/** The events of the election that is shown; none if the page came after it. @param {Story | undefined} story @param {Told | undefined} told */
+function eventsOfElection(story, told) {
+  if (told && !story?.told.includes(told)) return electionUpTo(app.player.toldUntil().map(({ event }) => event), told.event);
+  return story && (told || story.winner === page.state.coordinator) ? story.told.map(({ event }) => event) : [];
 }
 
 /** Coreto's words for an event, as a sentence. A role's name keeps its small letter. @param {Told} told */
@@ -156,7 +162,7 @@ function Voters({ story, told, full, isBoard }) {
 /** All events of a story; each leads to its moment. @param {{ story: Story }} props */
 function Events({ story }) {
   const words = electionTexts();
-  const [since] = story.times;
+  const since = beginningOf(story);
   return html`<section class="card why" aria-label=${words.eventsTitle}><h2>${words.eventsTitle}</h2>
     <ol>${story.told.map(({ event, words: said }) => html`<li><button aria-current=${!app.player.live && event.time === app.player.at ? "step" : undefined} onClick=${() => hold(event.time)}>
       <time>${decimal(event.time - since, 3)} s</time><span>${unbroken(withUnits(said[language()]))}</span></button></li>`)}</ol>
@@ -173,10 +179,10 @@ function ElectionLens() {
   const voters = votersOf(page.state).length;
   const won = story?.told.findLast(({ event }) => event.state === "coordinator" && event.time <= app.player.at)?.event;
   const phase = told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0;
-  const since = story?.times[0] ?? 0;
+  const since = story ? beginningOf(story) : 0;
   const time = !story || page.isScript || !(told || page.state.coordinator) ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
-  return html`<${Phases} names=${words.phases} now=${phase} />
+  return html`<${Phases} names=${words.phases} now=${phase} marks=${phaseMarks(eventsOfElection(story, told), phase)} skipped=${words.skipped} />
     <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
       <div class="arena">
         <p class="soft hint">${voters > 0 && words.rules(majorityOf(voters), voters)[told ? Math.min(phase, ANNOUNCEMENT) : ANNOUNCEMENT]}</p><${Promises} />

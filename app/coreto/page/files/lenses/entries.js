@@ -26,13 +26,14 @@ function ownText({ index, user, kind }) {
 
 /** The text of a public message if the chat knows it, and otherwise the kind of the entry. @param {Entry} entry */
 export function labelOf(entry) {
-  const { kinds } = logTexts();
+  const { kinds, repeat } = logTexts();
   const text =
     page.isScript && entry.kind !== "noop" && entry.kind !== "open"
       ? scriptEntries.labels.get(`${entry.index} ${entry.epoch}.${entry.owner}`)
       : !(page.isGuided && isBot(entry)) && (textOf(entry) || ownText(entry));
   const kind = Object.hasOwn(kinds, entry.kind) ? kinds[entry.kind] : entry.kind;
   const kindLabel = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
+  if (!text && entry.kind === "repeat") return { text: repeat(entry.topic), isText: false };
   return { text: text || kindLabel, isText: Boolean(text) };
 }
 

@@ -53,14 +53,14 @@ function Arrow({ event, sent, plan, look }) {
   const [x, y] = [plan.x(sent), plan.y(sent.who)];
   const [across, down] = [plan.x(event) - x, plan.y(event.who) - y];
   const end = Math.hypot(across, down) - plan.radius(event) - 0.1;
-  return html`<g class="arrow ${look}" transform="translate(${x} ${y}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})">
+  return html`<g class="arrow ${look} ${event.isAssumed ? "assumed" : ""}" transform="translate(${x} ${y}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})">
     <path class="shaft" d="M0 0H${end - 0.5}" /><path d="M${end} 0l-0.7-0.33v0.66z" /></g>`;
 }
 
 /** @param {{ event: Counted, plan: Plan, look: string, relation: ReturnType<typeof relationOf>, rule: Rule, select: (id: string) => void }} props */
 function Spot({ event, plan, look, relation, rule, select }) {
   const words = lamportTexts();
-  return html`<g class="event ${look} ${relation} ${event.type}" transform="translate(${plan.x(event)} ${plan.y(event.who)})" role="button" tabindex="0"
+  return html`<g class="event ${look} ${relation} ${event.type} ${event.isAssumed ? "assumed" : ""}" transform="translate(${plan.x(event)} ${plan.y(event.who)})" role="button" tabindex="0"
     data-who=${event.who} data-message=${event.message} aria-pressed=${relation === "selected"} onClick=${() => select(event.id)}
     aria-description="${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">
     <rect x=${-plan.radius(event)} y=${-RADIUS} width=${2 * plan.radius(event)} height=${2 * RADIUS} rx=${RADIUS} /><text class="value" y="0.4">${numberOf(event, rule)}</text>
@@ -84,6 +84,11 @@ export function Lanes({ events, lanes, selected, rule, select }) {
   const x = (/** @type {Counted} */ event) => MARGIN + (places.get(event) ?? 0) * stretch;
   /** Half a sum would be misread, so a label that is scrolled partly out of sight is hidden. @param {Counted} event */
   const hasRoom = (event) => Math.abs(x(event) - (scrolled + room / 2) / rem) + (widths.get(event) ?? 0) / 2 <= room / 2 / rem;
+  /** A lane begins with its counter at the left edge of what is in sight. @param {string} who */
+  const counterAtEdge = (who) => {
+    const own = events.filter((event) => event.who === who);
+    return own.find((event) => x(event) >= scrolled / rem)?.before ?? own.at(-1)?.value ?? 0;
+  };
   /** @type {Plan} */
   const plan = { x, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, hasRoom, radius, width, height };
   const middle = selected ? plan.x(selected) * rem : 0;
@@ -93,7 +98,7 @@ export function Lanes({ events, lanes, selected, rule, select }) {
     setScrolled(sheet?.scrollLeft ?? 0);
   }, [middle, room]);
   return html`<div class="lanes" style=${{ "--lanes": String(lanes.length) }}>
-    <ul class="lane-names">${lanes.map((who) => html`<li class="tinted ${laneClass(lanes, who)}"><b>${who}</b>${rule !== "wire" && rule !== "vector" && html`<span class="soft">${events.find((event) => event.who === who)?.before ?? 0}</span>`}</li>`)}</ul>
+    <ul class="lane-names">${lanes.map((who) => html`<li class="tinted ${laneClass(lanes, who)}"><b>${who}</b>${rule !== "wire" && rule !== "vector" && html`<span class="soft">${counterAtEdge(who)}</span>`}</li>`)}</ul>
     <div class="sheet" ref=${ref} tabindex="0" role="group" aria-label=${lamportTexts().diagram} onScroll=${() => setScrolled(ref.current?.scrollLeft ?? 0)}>
       ${room > 0 && lanes.length > 0 && html`<svg width=${Math.floor(width * rem)} height=${height * rem} viewBox="0 0 ${width} ${height}" class=${selected ? "hatched" : ""}>
         ${selected && ["past", "future"].map((zone) => html`<${Zone} events=${events} lanes=${lanes} selected=${selected} plan=${plan} zone=${zone} />`)}

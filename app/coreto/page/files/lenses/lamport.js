@@ -204,6 +204,7 @@ function LamportLens() {
         <${Lanes} events=${events} lanes=${lanes} selected=${selected} rule=${rule()} select=${select} />
         <ul class="legend zones"><li><i class="past" /><b class="act">${texts.zones.past}</b> ${texts.pastHelp}</li><li><i class="future" /><b class="ok">${texts.zones.future}</b></li>
           <li><i class="hatched" /><b>${texts.zones.concurrent}</b> ${texts.concurrentHelp}</li>
+          ${events.some(({ isAssumed }) => isAssumed) && html`<li><i class="assumed" />${texts.assumed}</li>`}
           ${source() !== "sandbox" && hasGaps(events) && html`<li class="soft">${texts.gaps}</li>`}</ul>
         ${source() === "sandbox" && html`<${SandboxControls} lines=${selection.moves} set=${(/** @type {string[]} */ moves) => choose({ selected: "", moves })} />`}
       </div>

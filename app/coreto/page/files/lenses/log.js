@@ -99,6 +99,7 @@ function Cell({ role, entry, picture }) {
     role.life === "down" && "off",
     isUnwritten && "unwritten",
     isBare && "bare",
+    entry.kind === "repeat" && "repeat",
     isMarked(entry, picture) && "pinned",
   ];
   return html`<div class="entry ${classNames.filter(Boolean).join(" ")}" title="${author} ${text}, ${epoch}">
@@ -124,7 +125,7 @@ function Row({ role, above, picture }) {
   const isLate = role.life === "up" && firstMissing !== undefined && hasLateReport(firstMissing);
   const shortLogText = !heldIndexes.length && role.log ? texts.endsAt(lengthOf(role)) : reason;
   let missingText = isLate || (!role.log && !isExternal(state, role.name)) ? texts.unreported : shortLogText;
-  if (isUnknown) missingText = `${frameTexts().parts.unknown} ${unknownSince(role)}`;
+  if (isUnknown) missingText = `${frameTexts().parts.unknown} ${unknownSince(role)}`.trim();
   /** @param {number} index */
   const cell = (index) => {
     const entry = entryOf(state, role, index);
@@ -215,6 +216,7 @@ function Legend({ picture, warning }) {
     ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${texts.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
     ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${texts.uncommitted}</li>`}
     ${verdicts.includes("replaced") && html`<li><s>abc</s>${texts.replaced}</li>`}
+    ${entries.some(({ kind }) => kind === "repeat") && html`<li><i class="entry repeat" />${texts.repeat}</li>`}
     ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${texts.down}</li>`}
     ${servers(state).some(({ name }) => isLearner(state, name)) && html`<li class="learner"><i class="entry" />${texts.learner}</li>`}
     ${hasSeveralMachines(state) && html`<li><i class="bracket" />${texts.machine}</li>`}

@@ -47,6 +47,36 @@ export function storyAt(history, moment) {
 }
 
 /**
+ * The mark of each phase. Only a phase with an event is done. A hand-over, or a start, needs no suspicion or pre-vote;
+ * the later phases always happen, so one without an event is merely not known.
+ * @param {JournalEvent[]} events those of one election
+ * @param {number} now the phase that is shown; one more than the last if the election is over
+ * @returns {("done" | "now" | "skipped" | "")[]}
+ */
+export function phaseMarks(events, now) {
+  const seen = new Set(events.map(phaseOf));
+  return [SUSPICION, PRE_VOTE, PROMISE, FIRST_ENTRY, ANNOUNCEMENT].map((phase) => {
+    if (phase >= now) return phase === now ? "now" : "";
+    if (seen.has(phase)) return "done";
+    return phase < PROMISE && events.length ? "skipped" : "";
+  });
+}
+
+/** The events of the election to which `last` belongs, up to it. @param {JournalEvent[]} events @param {JournalEvent} last */
+export function electionUpTo(events, last) {
+  const earlier = events.slice(0, events.indexOf(last) + 1);
+  return earlier.slice(earlier.findLastIndex(({ state, name, epoch }) => state === "coordinator" && (name !== last.name || epoch !== last.epoch)) + 1);
+}
+
+/** When the trouble began. A pulled cable leaves no event, so then it is when the coordinator was last heard. @param {Story & { told: Told[] }} story */
+export function beginningOf({ times, told }) {
+  const events = told.map(({ event }) => event);
+  const isCauseKnown = ["fault_changed", "role_ended", "halted", "handover_changed"].includes(events[0]?.event);
+  const suspicion = events.find(({ event }) => event === "suspected");
+  return isCauseKnown || suspicion?.reason !== "silence" ? times[0] : Math.min(times[0], suspicion.time - (suspicion.seconds ?? 0));
+}
+
+/**
  * The steps of a story: its cause, and one event of each phase. A story without a winner ends with the latest attempt.
  * @param {Story & { told: Told[] }} story
  */

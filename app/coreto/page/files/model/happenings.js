@@ -3,6 +3,7 @@
 // Every event is counted once, when it becomes known, and keeps its number. The lens draws only the latest few.
 
 import { Counter, giveVectors } from "./lamport.js";
+import { isSame } from "./log-tail.js";
 import { keyOf } from "./writes.js";
 
 /** @typedef {import("./lamport.js").Happening} Happening */
@@ -21,31 +22,50 @@ export const PROGRAMS_LATE_SECONDS = 1.5;
 /** The items after the one that was read last; all, if that one was forgotten. @template T @param {T[]} items @param {T | undefined} last */
 const itemsAfter = (items, last) => items.slice(last ? items.lastIndexOf(last) + 1 : 0);
 
-/** A message is sent when it enters the log. When it is committed, everybody else in its channel gets it. */
+/**
+ * A message is sent when it enters the log. When it is committed, everybody else in its channel is assumed to get it.
+ * An entry that repeats a request is no event. If the first entry is rolled back instead, the second takes its place.
+ */
 export class PeopleCounter extends Counter {
   /** @type {import("./writes.js").Change | undefined} */
   #last;
   /** Who is in which channel, as far as the entries tell. @type {Map<string, Set<string>>} */
   #members = new Map();
+  /** The events whose entries are not committed yet. @type {Counted[]} */
+  #open = [];
 
   /** Count what is new. @param {import("./writes.js").Change[]} changes @param {number} since earlier events do not count */
   follow(changes, since) {
     for (const { write, isCommit, time } of itemsAfter(changes, this.#last)) {
       const { entry } = write;
       const { kind, user, topic } = entry;
-      if (!isCommit) this.#noteMembership(entry);
+      if (isCommit) this.#settle(entry);
+      else this.#noteMembership(entry);
       if (time <= since || !user || !ACTS.includes(kind) || (topic === HOME && kind !== "publish")) continue;
       const id = keyOf(entry);
       const common = { message: id, label: "", stamp: entry.stamp, entry, time };
-      if (!isCommit) this.add({ ...common, id, who: user, type: kind === "publish" ? "send" : "local" });
+      if (!isCommit)
+        this.#open.push(this.add({ ...common, id, who: user, type: kind === "publish" ? "send" : "local" }));
       else if (this.hasSent(id)) {
         for (const who of this.#membersOf(topic)) {
-          if (who !== user) this.add({ ...common, id: `${id} ${who}`, who, type: "receive" });
+          if (who !== user) this.add({ ...common, id: `${id} ${who}`, who, type: "receive", isAssumed: true });
         }
       }
     }
     this.#last = changes.at(-1);
     return this.events;
+  }
+
+  /** An open entry is lost if the committed one has its index, or an earlier index and a later epoch. @param {Entry} committed */
+  #settle(committed) {
+    this.#open = this.#open.filter((event) => {
+      const { entry = committed } = event;
+      event.isLost =
+        entry.index === committed.index
+          ? !isSame(entry, committed)
+          : entry.index > committed.index && entry.epoch < committed.epoch;
+      return !event.isLost && entry.index > committed.index;
+    });
   }
 
   /** @param {string} channel */
@@ -112,7 +132,7 @@ export function latestOf(events, laneCount, isWanted) {
   let actionCount = 0;
   for (let index = events.length - 1; index >= 0; index -= 1) {
     const event = events[index];
-    if (!isWanted(event)) continue;
+    if (event.isLost || !isWanted(event)) continue;
     examinedCount += 1;
     if (actionCount === ACTS_MAX || examinedCount > LOOKED_AT_MAX) break;
     const ends = event.sent ? [event.sent, event] : [event];

@@ -10,6 +10,8 @@
  * @property {number} stamp the Lamport value that the real message carried, or 0
  * @property {number} [time] Unix seconds
  * @property {import("./types.js").Entry} [entry] of the log, for an event of a person
+ * @property {boolean} [isAssumed] for a receipt that nobody has reported
+ * @property {boolean} [isLost] for an event whose entry was rolled back
  */
 
 /**

@@ -34,11 +34,14 @@ function committedAt(state, index) {
   return knowing.find(Boolean) ?? (knowing.length ? state.settled?.get(index) : undefined);
 }
 
+/** A server that has just started has not seen the first entry of a request, so only others know a repeat. @param {State} state @param {Entry} entry */
+const repeatOf = (state, entry) => Object.values(state.roles).map(({ log }) => log && entryAt(log, entry.index)).find((other) => other?.kind === "repeat" && isSame(other, entry));
+
 /** The entry of a server at an index. @param {State} state @param {Role} role @param {number} index */
 export function entryOf(state, role, index) {
   if (!role.log || index > lengthOf(role)) return undefined;
   const listed = entryAt(role.log, index);
-  if (listed) return listed;
+  if (listed) return repeatOf(state, listed) ?? listed;
   // A later entry of the same epoch came from the same coordinator's log.
   const committed = committedAt(state, index);
   return index <= role.log.commit || isSame(role.log.entries[0], committed) ? committed : undefined;

@@ -12,12 +12,13 @@ const LIVES = { killed: "down", down: "down", paused: "paused" };
 /** @type {Record<string, Role["contact"]>} */
 const CONTACTS = { cut_off: "cut_off", unresponsive: "silent", unknown: "unknown" };
 const STOPPED = { part: "", follows: "", timer: null, said: null, ahead: null };
+const CHECK_GAP_SECONDS_MAX = 30; // there are no checks while no page is open
 
 /** The log of a server that sends no reports: only its length is known. @param {Role} role @param {number} commit */
 const logUpTo = ({ log }, commit) =>
   log && log.commit >= commit ? log : { entries: [], last: commit, durable: commit, commit, time: 0 };
 
-/** @param {Role} role @param {MeasuredRole} measured @param {number} time @returns {Role} */
+/** @param {Role} role @param {MeasuredRole} measured @param {number} time 0 if unknown @returns {Role} */
 function measuredRole(role, measured, time) {
   const { state, membership = "", part, epoch = 0, follows = "", rank, commit } = measured;
   const life = LIVES[state] ?? "up";
@@ -48,10 +49,12 @@ function measuredRoles(state, measured) {
   const knowsServers = Object.keys(measured.voters).length > 0;
   const others = Object.values(state.roles).filter(({ kind }) => kind !== SERVER || !knowsServers);
   const roles = table(Object.fromEntries(others.map((role) => [role.name, { ...role, contact: "" }])));
+  const previous = measured.time - (state.measured?.time ?? 0) < CHECK_GAP_SECONDS_MAX ? state.measured : null;
   for (const [name, found] of Object.entries(measured.roles)) {
     const role = state.roles[name] ?? newRole(name);
     const isHidden = !state.roles[name] && ["view", "nats"].includes(role.kind) && found.state === "alive";
-    if (!isHidden) roles[name] = measuredRole(role, found, measured.time);
+    const wasSeen = (previous?.roles[name]?.state ?? "unknown") !== "unknown"; // or the silence may be much older
+    if (!isHidden) roles[name] = measuredRole(role, found, wasSeen || !found.is_unreachable ? measured.time : 0);
   }
   return /** @type {Record<string, Role>} */ (roles);
 }

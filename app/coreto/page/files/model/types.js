@@ -60,7 +60,7 @@
  * @property {string} name
  * @property {string} kind server, broker, proxy, reference, client, view, nats or unknown
  * @property {"up" | "down" | "paused" | "unknown"} life
- * @property {number} since when `life` changed, or it became unreachable
+ * @property {number} since when `life` changed, or it became unreachable; 0 if that is not known
  * @property {string} part follower, candidate, establishing, coordinator, or ""
  * @property {number} epoch
  * @property {string} follows

@@ -14,6 +14,7 @@ const backers = ({ name }, { promised }) => promised.filter((other) => other !==
 const en = {
   tab: "Election",
   phases: ["Suspicion", "Pre-vote", "Promise", "First entry", "Announcement"],
+  skipped: "skipped",
   begin: "step by step",
   rank: (/** @type {number} */ rank) => `rank ${rank}`,
   promisesFor: "promises for",
@@ -79,6 +80,7 @@ const en = {
 const pt = {
   tab: "Eleição",
   phases: ["Suspeita", "Pré-voto", "Promessa", "Primeira entrada", "Anúncio"],
+  skipped: "não houve",
   begin: "passo a passo",
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
