@@ -26,7 +26,8 @@ from coreto.tools.compose.plan import IMAGE_LABEL, Model, RunPlan, variables_wit
 
 
 def build_options(traits: EngineTraits) -> list[str]:
-    """Return the options of every build. Podman's own format has no HEALTHCHECK and no SHELL."""
+    """Return the options of every build. Podman is asked for Docker's image format, because its own has no HEALTHCHECK
+    and no SHELL."""
     options_by_builder = {
         "buildkit": ["--progress=plain"],
         "buildah": ["--force-rm", "--format=docker"],
@@ -101,7 +102,7 @@ def _common_options(settings: Model, *, may_pull: bool) -> Iterator[str]:
     registry has."""
     build = settings["build"]
     for name, value in variables_with_values(build.get("args")).items():
-        if not name.startswith("BUILDKIT_"):  # these choose the front end and the caches
+        if not name.startswith("BUILDKIT_"):  # these could choose a front end, or another project's caches
             yield f"--build-arg={name}={value}"
     for host in build.get("extra_hosts", ()):
         yield f"--add-host={host.replace('=', ':', 1)}"
@@ -136,9 +137,11 @@ def _newer_options(
         if contexts or build.get("secrets"):
             raise ComposeError(_("{name} cannot be built. {reason}", name=service, reason=" ".join(limitation)))
         return
-    if traits.builder == "buildkit":  # also for a cache mount that `rewritten` does not recognise
+    # These two options also cover what `rewritten` cannot recognise: an unusually written cache mount stays private to
+    # the project, and an image named by a variable, as in `FROM ${BASE}`, gets its tag.
+    if traits.builder == "buildkit":
         yield f"--build-arg=BUILDKIT_CACHE_MOUNT_NS={plan.owner}"
-    for name, image in base_tags.items():  # also for `FROM ${BASE}`
+    for name, image in base_tags.items():
         yield f"--build-context={name}=docker-image://{image}"
     for name, source in contexts.items():
         yield f"--build-context={name}={source if source.startswith('docker-image://') else os.path.realpath(source)}"

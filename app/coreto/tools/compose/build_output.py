@@ -1,7 +1,8 @@
-"""Chooses the lines that explain why a build failed.
+"""Chooses the lines that explain why the build of an image failed.
 
-BuildKit mixes the lines of its steps, and closes with a summary. A compiler names the error first, and ends with
-advice. So these are kept: the step that failed, its first lines that name an error, and its last lines.
+The last lines of the output are not enough. BuildKit, Docker's builder, interleaves the lines of several steps and
+closes with a summary; and a compiler names its error first, and ends with advice. So three things are kept: the title
+of the step that failed, its first lines that name an error, and its last lines.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ AT_ONCE = 2
 LINE_BYTES_MAX = 2_000
 """Longer lines of output are cut."""
 LINES_WAITING_MAX = 1_000
-"""Maximum lines that wait to be reported; then the builds wait."""
+"""Maximum lines that wait to be reported. When the queue is full, the builds block on their output."""
 SLICE_SECONDS = 0.5
 """Maximum length of one wait: on Windows, Ctrl-C takes effect only when a wait has ended."""
 

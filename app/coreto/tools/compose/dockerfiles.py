@@ -26,7 +26,9 @@ _IMAGE = re.compile(r"(^[ \t]*FROM[ \t]+(?:--\S+[ \t]+)*|(?:--|[=,])from=)([^\s,
 _STAGE = re.compile(r"^[ \t]*FROM[ \t].*[ \t]AS[ \t]+(\S+)", re.IGNORECASE | re.MULTILINE)
 """The name of a stage, in `FROM image AS name`."""
 _CACHE = re.compile(r"--mount=\S*\btype=cache\b\S*", re.IGNORECASE)
+"""A cache mount, as in `RUN --mount=type=cache,target=/root/.npm`: a folder that the builder keeps between builds."""
 _CACHE_ID = re.compile(r"""(?<=[=,"'])id=[^,\s"'\\]*,|,id=[^,\s"'\\]*""", re.IGNORECASE)
+"""The field `id=…` of a mount, with one of the commas beside it."""
 _SYNTAX = re.compile(r"^\s*(?:#|//)\s*syntax\s*=\s*(.*?)\s*$|\A(?:#!.*)?\s*(\{)", re.IGNORECASE | re.MULTILINE)
 """Finds the choice of a front end, the program that reads the Dockerfile for BuildKit. It is named in a comment `#
 syntax=…`, or in a file that is JSON and so begins with a brace."""

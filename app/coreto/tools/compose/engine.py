@@ -1,4 +1,7 @@
-"""The user's Docker or Podman, called through its command line, so that contexts and logins work as usual."""
+"""Calls the *engine*, the user's Docker or Podman, through its command line, so that contexts and logins work as usual.
+
+The *client* is that command, `docker` or `podman`.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +59,7 @@ class EngineError(ComposeError):
 
 
 class Engine:
-    """An engine that answers, with Compose."""
+    """A Docker or Podman that is running and has Compose. Get one with `find`."""
 
     def __init__(self, program: str) -> None:
         self._program = program
@@ -64,7 +67,7 @@ class Engine:
         self.is_snap = "snap" in (Path(os.path.realpath(program)).name, *Path(program).parts[1:2])
         """Whether Docker was installed as a snap, which cannot read the hidden folders in the user's home."""
         self._compose = ""
-        """The program of Docker Compose, if the client is Podman's own."""
+        """The path of `docker-compose`, if the client is Podman's own; otherwise an empty string."""
 
     @classmethod
     def find(cls) -> Engine:
@@ -119,7 +122,10 @@ class Engine:
             raise ComposeError(_("Docker reports: {reason}", reason=error.strerror)) from None
 
     def compose_without_environment(self, *arguments: str | Path, folder: Path) -> str:
-        """Run a command of Compose that needs no engine, so that `${…}` finds none of the user's variables."""
+        """Run a command of Compose that needs no engine, such as `config`.
+
+        It gets almost no environment variables, so that `${…}` in an untrusted compose file cannot read the user's.
+        """
         environment = {name: os.environ[name] for name in _WINDOWS_VARIABLES if name in os.environ} | {
             "PWD": str(folder)
         }
@@ -181,7 +187,8 @@ class Engine:
             raise EngineError("no_compose", sentence) from None
 
     def _find_compose(self) -> None:
-        """Podman passes `compose` on to another program, which calls it back through its socket."""
+        """Find `docker-compose` for Podman, and test it. `podman compose` only starts that program, which then reaches
+        Podman through Podman's socket."""
         folders = [os.environ.get("PATH", ""), *(os.path.expanduser(f"{folder}/cli-plugins") for folder in _PLUGINS)]  # noqa: PTH111 -- it raises no error
         self._compose = shutil.which("docker-compose", path=os.pathsep.join(folders)) or ""
         version = ""

@@ -21,11 +21,11 @@ from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, k
 
 READINGS_KEPT = 8
 RESERVE_BYTES = 2 << 30
-"""A project is stopped before less than this is free."""
+"""The free space that a project must leave on a disk."""
 RESERVE_BYTES_MIN = 100 << 20
-"""On a disk that was nearly full at the start, a project may use three quarters of what was free, down to this."""
+"""On a disk that is nearly full at the start, the reserve is only a quarter of what was free, but at least this."""
 STOPPING_SECONDS = 4.0
-"""Time to notice and kill, in which the project writes on."""
+"""The time that it takes to notice a filling disk and kill the containers, which write on meanwhile."""
 _READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; done"
 """A shell loop that prints the Unix time, the number of free blocks, and the size of a block."""
 
@@ -73,7 +73,7 @@ class DiskWatch:
 
 
 class Gauges:
-    """Reads clock and disk twice a second, in a container of ours."""
+    """Reads the engine's clock and free disk space twice a second, from a shell loop in one of Coreto's containers."""
 
     def __init__(self, engine: Engine, workspace: Path, stop: Callable[[str], None]) -> None:
         """`stop` is called once, with the reason, if the engine's disk or that of `workspace` is nearly full."""
@@ -85,7 +85,7 @@ class Gauges:
         self._running: tuple[subprocess.Popen[bytes], threading.Thread] | None = None
 
     def begin(self, container: str) -> None:
-        """Return after the first reading."""
+        """Start the loop in a running container, and return after the first reading."""
         process = self._engine.spawn("exec", container, "sh", "-c", _READINGS)
         error_lines: deque[str] = deque([""], maxlen=1)
         thread = threading.Thread(target=self._read, args=(process, error_lines), name="coreto-gauges", daemon=True)
@@ -129,4 +129,4 @@ class Gauges:
                             )
                         )
                 self._has_read.set()
-        self._has_read.set()
+        self._has_read.set()  # so that `begin` does not wait on if the loop has failed

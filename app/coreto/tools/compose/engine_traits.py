@@ -1,4 +1,4 @@
-"""What an engine is, and what it cannot do."""
+"""Finds out which container engine the user has, Docker or Podman, and which features it lacks on this machine."""
 
 from __future__ import annotations
 
@@ -22,15 +22,18 @@ class Limitation(NamedTuple):
 
 
 class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
-    """The defaults are those of today's Docker."""
+    """The properties of an engine. The defaults are those of a current Docker."""
 
     name: Literal["Docker", "Podman"] = "Docker"
     version: str = ""
     system: str = "linux"
     builder: Literal["buildkit", "buildah", "classic"] = "buildkit"
-    """What the client can ask for. Docker's client speaks to Podman as to the classic builder."""
+    """The program that builds images: Docker's BuildKit, Podman's Buildah, or Docker's older builder. If the command
+    `docker` is Docker's own but the engine is Podman, only the features of the older builder are available."""
     is_rootless: bool = False
+    """Whether the engine runs as an ordinary user."""
     can_limit: bool = True
+    """Whether it can limit the memory and the processes of a container."""
     can_pause: bool = True
     checks_health: bool = True
 
@@ -39,7 +42,7 @@ class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
         return self.name == "Podman"
 
     def limitations(self) -> Iterator[Limitation]:
-        """Yield what a running project would miss."""
+        """Yield each feature that this engine lacks for running a project. `builder_limitation` covers building."""
         cgroups = _("Use a system with systemd and cgroups v2.")
         if not self.can_limit:
             yield Limitation(
@@ -72,6 +75,7 @@ class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
 
 def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> EngineTraits:
     """Read what `docker version` and `docker info` print as JSON. Podman's own client prints other keys."""
+    # Only Podman's own client prints the key `host`.
     if host := info.get("host"):
         is_rootless = bool(host.get("security", {}).get("rootless"))
         has_systemd = host.get("cgroupManager") == "systemd"
@@ -93,7 +97,7 @@ def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_bu
     plugins = {
         plugin.get("Name") for plugin in (info.get("ClientInfo") or {}).get("Plugins") or () if not plugin.get("Err")
     }
-    # Clients before 23 have BuildKit inside.
+    # Clients before version 23 have BuildKit built in; later ones need the plugin buildx.
     has_buildkit = "buildx" in plugins or bool(re.match(r"(19|20)\.", version.get("Client", {}).get("Version", "")))
     return EngineTraits(
         name="Podman" if is_podman else "Docker",

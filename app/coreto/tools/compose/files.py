@@ -1,4 +1,8 @@
-"""Reads the files of a container through the engine, so that no link in them is followed on this machine."""
+"""Reads the files of a container, so that the check can see what a server has stored.
+
+They come from `docker cp` as a tar stream. They are never read from a mounted folder, where the container could have
+put a symbolic link to a file of this machine.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +65,7 @@ def read_archive(stream: IO[bytes], folder: str) -> Files:
                 while size > BYTES_MAX:
                     size -= _cut_largest(files.contents)
     except (tarfile.TarError, TimeoutError):
+        # For a path that does not exist, the stream is empty. Then nothing is missing.
         files.is_whole = not has_begun
     return files
 
@@ -73,6 +78,7 @@ def changed_files(engine: Engine, container: str) -> list[str]:
 
 
 def _both_ends(content: IO[bytes], deadline: float) -> bytes:
+    """Return the beginning and the end of a large file, joined."""
     first = content.read(END_BYTES)
     last = b""
     while piece := content.read(END_BYTES):

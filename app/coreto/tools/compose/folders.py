@@ -35,6 +35,7 @@ WINDOWS_PATH_MAX = 247
 """Maximum length of a folder's path, unless Windows is set to allow more."""
 
 _OTHER_NAME = re.compile(r"(docker|podman)?[-_. ]?compose(?!.*override).*\.ya?ml(\.txt)?", re.IGNORECASE)
+"""Any name that may be meant as a compose file, such as `docker_compose.yml.txt`, but not an override file."""
 _LIBRARIES = frozenset({"node_modules", "venv", "site-packages", "__pycache__", "vendor", "target"})
 _LITTER = frozenset({"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "$recycle.bin", "system volume information"})
 
@@ -65,7 +66,8 @@ def find_compose_file(folder: Path, part: int | None = None) -> ChosenFile:
 
 
 def compose_files(files: Iterable[Path]) -> list[Path]:
-    """Names such as `docker-compose.yml.txt` count only if no file has one of Compose's own."""
+    """Return the compose files among `files`. A name such as `docker-compose.yml.txt` counts only if no file has one of
+    the standard `NAMES`."""
     candidates = [file for file in files if _OTHER_NAME.fullmatch(file.name)]
     return [file for file in candidates if file.name in NAMES] or candidates
 
@@ -74,6 +76,7 @@ def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
     """Yield a project's own files, relative to its folder. No link is followed to a folder, or to the outside."""
     for count, (current_folder, folders, files) in enumerate(os.walk(folder)):
         relative_folder = Path(current_folder).relative_to(folder)
+        # A folder with `pyvenv.cfg` is a virtual environment of Python.
         belongs_to_project = RESULTS_MARKER not in files and not (relative_folder.parts and "pyvenv.cfg" in files)
         may_descend = belongs_to_project and len(relative_folder.parts) < depth and count < FOLDERS_MAX
         folders[:] = sorted(
@@ -88,8 +91,11 @@ def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
 
 
 def choose(files: Sequence[Path], folder: Path, part: int | None) -> ChosenFile:
-    """Prefer the file for this part of the assignment, then the one nearest to the top, then the one with the most
-    services, then the last. A folder with the teacher's skeleton has fewer services than the project."""
+    """Choose one of several files, which are relative to `folder`. `part` is the number of a part of the assignment.
+
+    Prefer a path that names this part, such as `parte2/`; then the file nearest to the top; then the one with the most
+    services, because the teacher's skeleton has fewer than the project; then the folder whose name sorts last.
+    """
 
     def order(file: Path) -> tuple[object, ...]:
         is_for_part = part is not None and re.search(
@@ -130,6 +136,8 @@ def _is_file_in(file: Path, folder: Path) -> bool:
 def _service_count(file: Path) -> int:
     """Count the lines at the first level of indentation after `services:`."""
     with suppress(OSError), file.open("rb") as opened:
+        # Without its zero bytes, UTF-16 reads like ASCII. `ï»¿` and `ÿþ` below are the byte order marks, read as
+        # Latin-1.
         text = opened.read(1 << 20).replace(b"\0", b"").decode("latin-1")
         if match := re.search(r"^(?:ï»¿|ÿþ)?services:.*\n((?:[ \t#].*\n?|\r?\n)*)", text, re.MULTILINE):
             indents = re.findall(r"^([ \t]+)[^\s#]", match[1], re.MULTILINE)
@@ -144,8 +152,8 @@ def copy_tree(folder: Path, copy: Path, handles_entry: Callable[[Path, Path], bo
     """Copy folders and regular files; return the copies of the files. Raise `TooLargeError` or `OSError`.
 
     `handles_entry` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself.
-    It decides what becomes of a link. Times are not copied: BuildKit takes a file of another project for the same one
-    if name, size and time agree.
+    It decides what becomes of a link. Modification times are not copied, because BuildKit would reuse its cached copy
+    of another project's file if name, size and time agree.
     """
     copied = []
     count = 0
@@ -202,7 +210,7 @@ def is_link(path: Path) -> bool:
 
 
 def _is_left_out(path: Path) -> bool:
-    """A Python environment links to this machine's Python, which no container has."""
+    """Whether an entry is not copied. A Python environment is not, because it links to this machine's Python."""
     return path.name in NOT_COPIED or os.path.isfile(path / "pyvenv.cfg")  # noqa: PTH113 -- it raises no error
 
 
@@ -212,8 +220,11 @@ def _is_junction(status: os.stat_result) -> bool:
 
 
 def _copy_link(link: Path, target: Path, folder: Path) -> bool:
-    """The new link is relative, or a container's writes could follow it into the original. Return False if what it
-    leads to must be copied instead: Windows makes links only in Developer Mode."""
+    """Copy a link that stays inside `folder`; raise `RefusedError` for any other.
+
+    The new link is relative, so it points into the copy and not into the original. Return False if no link can be made,
+    as on Windows outside Developer Mode, and the caller must copy what it points to.
+    """
     end = Path(os.path.realpath(link))
     if not end.is_relative_to(folder):
         name = link.relative_to(folder).as_posix()

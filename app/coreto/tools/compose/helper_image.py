@@ -1,4 +1,8 @@
-"""The one image of our own. Its containers do all that needs root, so Coreto needs none, and no Linux host."""
+"""Defines the *helper* image, and the `docker run` commands for its containers.
+
+These containers do all that needs root or Linux: they capture packets, load firewall rules and relay connections. So
+Coreto itself needs no root, and no Linux host.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +17,17 @@ RUN apt-get update && apt-get install -y --no-install-recommends tcpdump nftable
 LABEL {IMAGE_LABEL}=helper
 """
 IMAGE = f"coreto-tap:helper-{hashlib.sha256(DOCKERFILE.encode()).hexdigest()[:8]}"
+"""The tag has a hash of the Dockerfile, so a changed Dockerfile is built anew."""
 _ENTER = (
     'for p in /proc/[0-9]*; do grep -qs "$0:" $p/net/dev && exec nsenter --net=$p/ns/net "$@"; done; '
     'echo "$0: no such device" >&2; exit 1'
 )
-"""Runs a command in the network namespace of a process that sees the device `$0`."""
+"""A shell script that runs its arguments in the network namespace of a process that sees the network device `$0`."""
 
 
 def helper_arguments(run: str, network: str, *capabilities: str) -> list[str]:
-    """Return the beginning of a `docker run` that belongs to `run`; more options, `IMAGE` and a command follow."""
+    """Return the beginning of a `docker run` with only these Linux capabilities. More options, `IMAGE` and a command
+    follow. `run` is the name of the run, by which its workspace later removes the container."""
     capability_options = [f"--cap-add={capability}" for capability in capabilities]
     run_options = [f"--label={RUN_LABEL}={run}", f"--network={network}"]
     security_options = ["--security-opt=no-new-privileges", "--cap-drop=ALL"]
@@ -39,7 +45,8 @@ def helper_arguments(run: str, network: str, *capabilities: str) -> list[str]:
 def tcpdump_arguments(traits: EngineTraits, run: str, bridge: str) -> list[str]:
     """Return a `docker run` of `tcpdump` on a bridge; its other options follow.
 
-    A rootless engine keeps its bridges in a namespace of its own. The rights to enter it count only inside that engine.
+    A rootless engine keeps its bridges in a network namespace of its own, which the container must enter. The further
+    capabilities for that give no power over the machine, because a rootless engine has none to give.
     """
     capabilities = ("NET_RAW", "SETUID", "SETGID")
     command = ("tcpdump", "-i", bridge)

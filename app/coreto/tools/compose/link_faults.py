@@ -1,7 +1,8 @@
-"""Cuts, loss and changed bytes between containers, as firewall rules inside the sender.
+"""Injects network faults between containers: cut links, lost packets and changed bytes.
 
-A packet that is dropped there never crosses the bridge, so the capture has only what arrives. The rules act on packets,
-not on messages: TCP sends a lost packet again, and a cut in one direction also stops the acknowledgements of the other.
+Each is a rule of the Linux firewall nftables (`nft`), in the network namespace of the sending container. A packet that
+is dropped there never crosses the bridge, so the capture has only what arrives. The rules act on packets, not on
+messages: TCP sends a lost packet again, and a cut in one direction also stops the acknowledgements of the other.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from coreto.tools.compose.plan import RunPlan
 AT_ONCE = 4
 """Containers whose rules are changed together."""
 RANDOM_VALUES = 1 << 32
-"""The number of values of nftables' `meta random`. That is in every kernel with nftables; `numgen` is missing in that
-of Docker Desktop for macOS."""
+"""The range of `meta random`, the random number with which a rule drops a share of the packets. The usual `numgen` is
+not used, because the kernel of Docker Desktop for macOS lacks it."""
 
 
 TCP_HEADER_BYTES = 20, 60
@@ -38,7 +39,10 @@ class Overwrite(NamedTuple):
 
 
 def overwrite_rules(change: Overwrite) -> list[str]:
-    """`nft` cannot search, so each position gets a rule. Linux computes the checksum of TCP after the firewall."""
+    """Return the rules for one change. `nft` cannot search a packet, so each possible position gets a rule.
+
+    The TCP checksum needs no correction, because Linux computes it after the firewall.
+    """
 
     def field(offset: int, value: bytes, verb: str) -> str:
         """Return a comparison (`==`) or a change (`set`) of bytes. `@th` counts bits from the start of the TCP
@@ -79,7 +83,8 @@ class Firewalls:
         self._rules.pop(name, None)
 
     def apply(self, faults: Sequence[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> None:
-        """`addresses`: those of the containers that are running or paused."""
+        """Load the rules for `faults` into each container whose rules change. `addresses` has the IP addresses of each
+        container that is running or paused."""
         new_rules = {name: write_rules(name, faults, addresses) for name in addresses}
         changed = {name: rules for name, rules in new_rules.items() if rules != self._rules.get(name, [])}
         with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
@@ -100,7 +105,10 @@ class Firewalls:
         self._rules[name] = rules
 
     def _load(self, network: str, rules: list[str]) -> None:
-        """One transaction replaces the table; declaring it first lets `delete` succeed if there is none."""
+        """Replace Coreto's table of rules, from a helper container that joins the Docker network `network`.
+
+        The script is one transaction. It declares the table first, so that `delete` succeeds even if there is none.
+        """
         chain = ["chain out {", "type filter hook output priority 0;", *rules, "}"]
         script = "\n".join(["table ip coreto", "delete table ip coreto", "table ip coreto {", *chain, "}", ""])
         start = helper_image.helper_arguments(self._run, network, "NET_ADMIN")

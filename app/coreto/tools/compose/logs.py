@@ -1,4 +1,7 @@
-"""Reads what a container prints, and keeps a loop that prints from drowning the other containers."""
+"""Limits the lines that are shown of each container's output, and fetches the last errors of one that has crashed.
+
+Without the limit, a program that prints in a loop would crowd out the output of all other containers.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +16,13 @@ from coreto.tools.compose.engine import Engine
 
 FIRST_LINES = 200
 LAST_LINES = 50
-"""The lines that are kept of each second. The last ones explain a crash."""
+"""Of each second, the first lines are shown at once, and the last lines when the second is over; those in between are
+left out. The last ones are kept because they explain a crash."""
 ERROR_LINES = 9
 ERROR_SECONDS = 10
 """The last lines on the error stream, in the last seconds of a container, are taken for the reason of its crash."""
 LEFT_OUT = re.compile(r"\[Coreto\] \D*\d+ ")
-"""Begins the line that stands for those that were left out, in either language."""
+"""Matches the note "[Coreto] 12 more lines …" that stands for the lines that were left out, in either language."""
 
 Line = tuple[str, float]
 """A text, and its time."""
@@ -67,8 +71,11 @@ class Throttle:
 
 
 def last_errors(engine: Engine, container: str, ended: float) -> list[str]:
-    """Return the last lines on the error stream. The engine reads both streams at once, so after a burst a traceback
-    can stand hundreds of lines before the end of the log."""
+    """Return the last lines on a container's error stream. `ended` is the time of its exit.
+
+    They are fetched apart from the log, which mixes both streams: after a burst of output, a traceback can be hundreds
+    of lines before the log's end.
+    """
     since = f"--since={int(ended) - ERROR_SECONDS}"
     with engine.spawn("logs", since, container, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         errors = process.stderr

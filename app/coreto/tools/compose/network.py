@@ -1,8 +1,9 @@
-"""The networks of a run, and our own container in them: the visitor.
+"""Creates the Docker networks of a run, and Coreto's own container in them: the visitor.
 
 The networks are `internal`, and their bridges have no address, so the project reaches neither the internet nor this
-machine; with Podman, a firewall does that. The way in is a port on loopback, whose connections are relayed through
-`docker exec` to the visitor.
+machine. Podman's bridges do have an address, so there a firewall protects the machine. To reach a container, Coreto
+listens on a loopback port, and relays each connection through `docker exec` and `socat` in the visitor.
+
 The visitor is also every container's name server. Docker asks it for the names that no running container has, so these
 questions and their answers cross the bridge, where they are captured.
 """
@@ -31,7 +32,8 @@ CHUNK_BYTES = 64 * 1024
 SLICE_SECONDS = 0.25
 """Seconds between two checks whether a port should close."""
 RETRY_SECONDS = 0.5
-"""A connection that has ended is held this long, or ZeroMQ would try a dead container ten times a second."""
+"""When the container's side of a connection ends, the local side stays open this long. Otherwise ZeroMQ would reconnect
+to a dead container ten times a second, with a new process each time."""
 
 NAME_SERVER = r"""
 use IO::Socket::INET;
@@ -45,8 +47,9 @@ while (1) {
     $socket->send($question, 0, $asker);
 }
 """
-"""Answers "no such name", or "no address" for the name of a container that is down (RFC 1035 §4.1.1). Every Debian
-image has Perl."""
+"""The visitor's program; it is in Perl, which every Debian image has. Its arguments are the project's host names. It
+returns each question with other flags (RFC 1035 §4.1.1): 0x8180, "no address", for one of those names, whose container
+is down; and 0x8183, "no such name", for any other."""
 _HOLD_RULES = '{ echo "$0"; sleep infinity; } | nft --interactive'
 """A shell command that loads the firewall rules in `$0`, and keeps `nft` running: the rules end with that process."""
 _AWAIT_TABLE = 'for try in $(seq 100); do nft list table inet "$0" | grep -q drop && exit; sleep 0.2; done; exit 1'
@@ -128,7 +131,10 @@ class Networks:
             kill_command(relay)
 
     def _block_the_host(self) -> None:
-        """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
+        """Keep the containers from reaching this machine, which has an address on each of Podman's bridges.
+
+        Rootless Podman does not need this, because its bridges are in a network namespace of their own.
+        """
         table = self._run.replace("-", "_")
         name = f"{self._run}.wall"
         start = [

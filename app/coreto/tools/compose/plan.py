@@ -93,7 +93,8 @@ class RunPlan:
         limits: ProjectLimits,
         traits: EngineTraits | None = None,
     ) -> None:
-        """`origin`, the original folder, names the images: the next run of the project finds them built."""
+        """`copy` is the folder from which the project runs, and `run` the name of this run. The tags of the images are
+        made from `origin`, the original folder, so that the next run of the project finds them built."""
         self._model = _normalised(model)
         self.services: dict[str, Model] = self._model["services"]
         self.copy = copy
@@ -101,7 +102,8 @@ class RunPlan:
         self._limits = limits
         self._traits = traits or EngineTraits()
         self.owner = f"coreto-{hashlib.sha256(os.fsencode(origin)).hexdigest()[:16]}"
-        """Names the project's own caches, in every run."""
+        """A name for the project that is the same in every run. It keeps the project's build caches apart from
+        others'."""
         self.builds: dict[str, list[str]] = {}
         """The services of each image that must be built; services with the same `build` share one."""
         self._images = self._name_images(origin)
@@ -187,8 +189,11 @@ class RunPlan:
         return str(self._model["secrets"][name]["file"])
 
     def run_file(self, resolvers: Mapping[str, str], held_back: Collection[str] = ()) -> str:
-        """Return the compose file for running. `resolvers`: the address in each network that gets the questions
-        for unknown host names. No container waits for those in `held_back`."""
+        """Return the text of the compose file that runs.
+
+        `resolvers` has the address of the name server (the visitor) in each network. `held_back` are containers that
+        are not started now, so no other may depend on them.
+        """
         volumes = self._model.get("volumes", {})
         return _as_compose_file(
             {
@@ -295,10 +300,11 @@ class RunPlan:
         return mounts + self._pins(mounts)
 
     def _pins(self, mounts: list[Model]) -> list[Model]:
-        """Return mounts that keep a container from replacing what another one mounts.
+        """Return further mounts, the *pins*, that keep a container from replacing what another one mounts.
 
-        Docker follows links when it starts a container. With `./` in one container and `./data` in another, the first
-        could replace `data` by a link to `/`. But a mount point cannot be renamed or removed.
+        Suppose that container A mounts `./`, and B mounts `./data`. A could replace `data` by a link to `/` before B
+        starts. Docker follows links, so B would get the whole machine. So A gets `./data` as a mount too, and likewise
+        each folder on the way to it: a mount point cannot be renamed or removed.
         """
         mount_targets = {PurePosixPath(mount["target"]) for mount in mounts}
         pins: dict[PurePosixPath, Model] = {}
@@ -340,8 +346,9 @@ class RunPlan:
 
 
 def _with_long_timeouts(check: Model) -> Model:
-    """Give a health check at least a minute, or a busy computer makes a sound container unhealthy and Compose gives up.
-    Compose writes only a minute or more with `m` or `h`."""
+    """Give a health check at least a minute. On a busy computer a sound container would otherwise count as unhealthy,
+    and Compose would give up."""
+    # Compose prints durations like `500ms`, `30s` or `1m30s`, so only those of a minute or more have `m` or `h`.
     short = [key for key in ("timeout", "start_period") if not re.search("m(?!s)|h", check.get(key, ""))]
     return check | dict.fromkeys(short, "1m")
 
@@ -363,9 +370,11 @@ def variables_with_values(variables: Mapping[str, str | None] | None) -> dict[st
 
 
 def _normalised(model: Model) -> Model:
-    """Return a copy in which every mounted path is resolved, once: later, a container may have changed the links.
+    """Return a copy of the project with three changes.
 
-    The engine's default network, which has a way out, becomes the project's. The machine's time zone is left out.
+    Every mounted path has its links resolved now, before any container could change them. A service on the engine's
+    default network, which reaches the internet, moves to the project's own. Mounts of the machine's time zone are left
+    out.
     """
     model = deepcopy(model)
     for service in model["services"].values():
@@ -383,5 +392,5 @@ def _normalised(model: Model) -> Model:
 
 
 def _as_compose_file(model: Model) -> str:
-    """JSON is YAML; with every `$` doubled, Compose fills in no variable."""
+    """Return the model as JSON, which is valid YAML. Every `$` is doubled, so that Compose fills in no variable."""
     return json.dumps(model, indent=1, ensure_ascii=False).replace("$", "$$")

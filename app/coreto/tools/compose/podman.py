@@ -24,12 +24,17 @@ _UDP = 17
 
 
 def without_inner_stamps(text: str) -> str:
+    """Remove Podman's timestamps from inside a log line. It stamps each piece of a line that was written in pieces."""
     return _STAMP.sub("", text)
 
 
 class FollowedLines:
-    """When a container exits, Podman's `logs --follow` skips lines and ends early. So the end of the log is read
-    again, and this tells which lines are new. Many lines can have one stamp."""
+    """Remembers which lines of a container's log have been read, by their timestamps (*stamps*).
+
+    When a container exits, Podman's `logs --follow` may skip lines and end early. So `watch` reads the end of the log a
+    second time, and this class says which of those lines are new. Several lines can have one stamp, so they are
+    counted.
+    """
 
     def __init__(self) -> None:
         self._counts: dict[str, int] = {}
@@ -37,7 +42,7 @@ class FollowedLines:
 
     def note(self, stamp: str) -> bool:
         """Count a line of the first reading. Return True, as `is_new` does for a new line: either can filter a log."""
-        if _STAMP.fullmatch(f" {stamp} ", 1):  # else it is a remark of the client
+        if _STAMP.fullmatch(f" {stamp} ", 1):  # a line without a stamp is Podman's own message
             self._counts[stamp] = self._counts.get(stamp, 0) + 1
             if len(self._counts) > STAMPS_KEPT:
                 del self._counts[next(iter(self._counts))]
@@ -51,7 +56,7 @@ class FollowedLines:
         return int(datetime.fromisoformat(oldest_stamp).timestamp()) - 1
 
     def is_new(self, stamp: str) -> bool:
-        """Whether the next line of the second reading was not followed."""
+        """Whether the next line of the second reading was missed by the first."""
         if stamp in self._counts:
             self._counts[stamp] -= 1
             return self._counts[stamp] < 0
@@ -59,9 +64,9 @@ class FollowedLines:
 
 
 def host_firewall_rules(table: str, bridges: Collection[str]) -> str:
-    """Return one line for `nft` that lets only questions for names pass from the bridges to the machine.
+    """Return one line for `nft` that drops all packets from the bridges to this machine, except DNS queries.
 
-    The kernel removes a table with the flag `owner` when its process ends, in whatever way.
+    The table has the flag `owner`, so the kernel removes it when the `nft` process ends, in whatever way.
     """
     rules = "".join(f'iifname "{bridge}" udp dport 53 accept; iifname "{bridge}" drop; ' for bridge in bridges)
     return f"table inet {table} {{ flags owner; chain in {{ type filter hook input priority -10; {rules}}}; }}"
@@ -79,7 +84,7 @@ class OwnNamesFilter:
         self._order: Literal["little", "big"] | None = None
 
     def feed(self, data: bytes) -> bytes:
-        """Return the whole packets that have arrived and stay."""
+        """Take the next bytes of the stream, and return the complete packets that are kept."""
         data = self._rest + data
         offset = 0
         kept_packets = []

@@ -44,7 +44,10 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
 
     @cache
     def fill(text: str) -> str:
-        """Let Compose fill in the variables, in a file that names no other."""
+        """Return a text with its `${…}` variables filled in.
+
+        Compose does that itself, on a tiny compose file that has the text as a label and names no other file.
+        """
         if fill.cache_info().currsize >= FILLED_MAX:
             raise ComposeError(_("The project has more than {limit} paths with variables.", limit=FILLED_MAX))
         probe = copy.parent / "variables.json"
@@ -52,7 +55,7 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
         options = ["--project-name=project", f"--env-file={variables}", f"--file={probe}"]
         return str(_config(engine, options, file.parent, copy)["services"]["a"]["labels"]["text"])
 
-    # Compose finds no name in a folder such as `课程`, and its name is of no importance to us.
+    # Compose names a project after its folder, and fails if that has no ASCII letter or digit, like `课程`.
     options = [] if re.search("[a-zA-Z0-9]", file.parent.name) else ["--project-name=project"]
     options += [
         f"--env-file={variables}",

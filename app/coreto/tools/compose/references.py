@@ -1,8 +1,9 @@
-"""Checks which other files a compose file names, before Compose reads it.
+"""Keeps an untrusted compose file from making Compose read files outside the project.
 
-`docker compose config` opens every `include`, `extends`, `env_file` and `label_file` at once, also on the network, and
-its output no longer shows where a value came from. So these keys are looked for first, in the YAML. While Compose
-reads, each path is replaced by the absolute one that was checked: how Compose would resolve it no longer matters.
+`docker compose config` opens every `include`, `extends`, `env_file` and `label_file` at once, even on the network, and
+its output does not show where a value came from. So these keys must be checked before, in the YAML. While Compose
+reads, each path in the project's copy is replaced by the absolute path that was checked, so that Compose cannot resolve
+it differently.
 """
 
 from __future__ import annotations
@@ -28,21 +29,27 @@ VALUES_MAX = 100_000
 """Maximum values in a file once its anchors are expanded; ten nested anchors can stand for billions."""
 
 _NAMING_FILES = frozenset({"extends", "env_file", "label_file"})
+"""The settings of a service that name files."""
 _NAMING_NO_FILE = frozenset({"service", "required", "format"})
+"""The keys inside such a setting whose values are no paths."""
 _NOT_LOCAL = re.compile(r"^~|^[\w@.+-]{2,}:|^[\w-]+\.com/")
-"""A home folder, or an address."""
+"""A path in a home folder, or a remote address such as `https://…`, `git@host:…` or `github.com/…`."""
 _ANCHOR_AND_TAG = re.compile(r"([&!]\S*\s+)*")
 _INNER_QUESTION_MARK = re.compile(r"(?<=[^\s\[{,])\?")
 _STAND_IN = "\ue000"
 """A private-use character that replaces `?` while PyYAML reads. It has the same length, so positions stay valid."""
 _PLAIN_TAG = re.compile(r"!reset|!override|tag:yaml\.org,2002:(?!binary)\w+")
 _INDENTATION = re.compile("^[ \u00a0]+(-[ \u00a0]+)?|(?<=:)\u00a0", re.MULTILINE)
+"""The places where YAML needs a real space, and where text pasted from a web page may have a no-break space."""
 
 
 @contextmanager
 def checked_references(files: Sequence[Path], folder: Path, fill: Callable[[str], str]) -> Iterator[None]:
-    """Let these compose files, and those that they name, have only checked paths. Raise `RefusedError` if one names a
-    file outside `folder`. `fill` replaces the variables in a text."""
+    """Check the paths in these compose files, and in those that they name. Inside the `with` block, the files have the
+    checked absolute paths; afterwards they get their own text back.
+
+    Raise `RefusedError` if a path leads outside `folder`. `fill` replaces the variables in a text.
+    """
     waiting = list(files)
     seen = set(files)
     sentences = []
@@ -162,7 +169,7 @@ def _check_plain(document: yaml.Node) -> None:
         if not waiting:
             return
         node = waiting.pop()
-        if not _PLAIN_TAG.fullmatch(node.tag):  # it could spell a key in a way that we do not read
+        if not _PLAIN_TAG.fullmatch(node.tag):  # a tag such as `!!binary` could hide a key from this check
             raise ValueError(_("line {line}: {reason}", line=node.start_mark.line + 1, reason=node.tag))
         if isinstance(node, yaml.MappingNode):
             waiting += [part for pair in node.value for part in pair]

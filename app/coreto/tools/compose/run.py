@@ -77,7 +77,7 @@ class ProjectRun:
         """Set when the time is up, the disk fills or the engine is lost; `end_reason` says which."""
         self.end_reason = ""
         self._fault_lock = threading.RLock()
-        """One fault at a time."""
+        """Lets only one fault be injected at a time. A method that needs both locks takes this one first."""
         self._links: dict[tuple[str, str, str], AnyLinkFault] = {}
         """The faults in force between containers, by source, target and kind of fault."""
         self._started_watch: ProjectWatch | None = None
@@ -171,7 +171,8 @@ class ProjectRun:
             timer.start()
 
     def finish(self) -> None:
-        """Deliver what has been seen and tell the observer that this was all. The containers run on, unseen."""
+        """Deliver the events that have arrived, and tell the observer that no more follow. The containers keep
+        running."""
         if self._started_watch is not None:
             self._started_watch.finish()
 
@@ -186,7 +187,7 @@ class ProjectRun:
         return self._gauges.clock.unix_time()
 
     def state(self, name: str) -> State:
-        """`killed`: on purpose; `down`: by itself."""
+        """Return the state of a container. It is `killed` if Coreto ended it, and `down` if it exited by itself."""
         if name not in self._plan.containers:
             names = ", ".join(self.containers)
             raise ComposeError(_("There is no {name} in this project: choose from {names}.", name=name, names=names))
@@ -216,7 +217,8 @@ class ProjectRun:
         """Return an address on loopback that leads to a port of a container, from inside the project's network."""
         self.state(name)
         assert self.observer is not None
-        with self.lock:  # only now, or the visitor would be a host of every project
+        # The observer learns of the visitor only now. Otherwise it would be listed as a host even where it is unused.
+        with self.lock:
             for address in self._networks.visitor_addresses.values():
                 self.observer.name(address, VISITOR)
         return f"tcp://{LOOPBACK}:{self._networks.forward(name, port, local_port)}"
@@ -235,7 +237,8 @@ class ProjectRun:
         self._end_containers([name], "kill")
 
     def stop(self, *names: str) -> None:
-        """End containers at once, as `docker compose stop` does: each may first say goodbye."""
+        """End several containers together, as `docker compose stop` does: with SIGTERM, and SIGKILL after
+        `STOP_SECONDS`."""
         self._end_containers(names, "stop", "-t", str(STOP_SECONDS))
 
     def pause(self, name: str) -> None:
@@ -269,7 +272,8 @@ class ProjectRun:
             return name
 
     def inject(self, faults: Iterable[AnyLinkFault]) -> None:
-        """Begin cuts and loss. Each replaces the fault of its class on its link; a share of 0 ends that one."""
+        """Begin partitions and packet loss. Each fault replaces the one of its class on its link; a share of 0 ends
+        it."""
         with self._fault_lock:
             links = dict(self._links)
             for fault in faults:
@@ -457,7 +461,8 @@ class ProjectRun:
         self.ended.set()
 
     def _kill_all(self) -> None:
-        """Podman kills none of the containers that it is given if one of them is not running."""
+        """Kill the project's containers. Only the running ones are named, because Podman kills none if one is not
+        running."""
         with suppress(ComposeError):  # one has exited meanwhile
             names = self._engine.run("ps", f"--filter=label={RUN_LABEL}={self._workspace.name}", "--format={{.Names}}")
             if alive := set(names.split()) & set(map(self._plan.docker_name, self.containers)):

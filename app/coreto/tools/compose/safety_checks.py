@@ -20,6 +20,7 @@ KEPT = frozenset({
     "group_add", "healthcheck", "hostname", "init", "platform", "read_only", "secrets", "shm_size", "stdin_open",
     "stop_signal", "security_opt", "sysctls", "tmpfs", "tty", "user", "working_dir",
 })  # fmt: skip
+"""The settings of a service that are passed on to the engine. Some of their values are checked too."""
 REPLACED = frozenset({
     "annotations", "attach", "build", "container_name", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota",
     "cpu_shares", "cpus", "cpuset", "depends_on", "deploy", "develop", "dns", "dns_opt", "dns_search", "env_file",
@@ -28,11 +29,13 @@ REPLACED = frozenset({
     "restart", "scale", "stop_grace_period", "ulimits", "volumes", "volumes_from",
     "blkio_config", "cgroup", "ipc", "oom_score_adj", "pid", "pull_refresh_after",
 })  # fmt: skip
+"""The settings that `plan` leaves out or writes anew."""
 BUILD_KEPT = frozenset({
     "additional_contexts", "args", "context", "dockerfile", "dockerfile_inline", "extra_hosts", "network", "no_cache",
     "no_cache_filter", "pull", "secrets", "shm_size", "target",
 })  # fmt: skip
 BUILD_REPLACED = frozenset({"cache_from", "cache_to", "labels", "platforms", "provenance", "sbom", "tags", "ulimits"})
+"""The same two sets for the keys under `build`."""
 _HARMLESS_SECURITY = frozenset({"no-new-privileges", "no-new-privileges:true", "no-new-privileges=true"})
 DEFAULT_NETWORK_MODES = ("bridge", "default")
 _OWN_NAMESPACES = {
@@ -41,7 +44,8 @@ _OWN_NAMESPACES = {
     "pid": (),
     "cgroup": ("private",),
 }
-"""The values that share nothing with the machine; so does `service:NAME`."""
+"""For each setting that chooses a Linux namespace, the values that share nothing with the machine. `service:NAME` is
+allowed too."""
 _USUAL_CAPABILITIES = frozenset({
     "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "NET_RAW",
     "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
@@ -50,7 +54,7 @@ _USUAL_CAPABILITIES = frozenset({
 _TIME_ZONE = ("/etc/localtime", "/etc/timezone")
 _FILE_IMAGE = re.compile(r"(dir|oci|oci-archive|docker-archive|docker-daemon|containers-storage|ostree|sif|tarball):")
 _PLAIN_NAME = re.compile(r"[\w./:@-]+")
-"""A name that cannot end its field in an option of `docker build`."""
+"""A name without a comma or `=`, with which it could add a field to an option of `docker build`."""
 _OWN_NETWORKS = (None, "bridge", "overlay")
 
 
@@ -90,7 +94,7 @@ def check_settings(model: dict[str, Any], folder: Path) -> None:
 def is_inside(path: Path, folder: Path) -> bool:
     """Whether `path` is `folder` or lies below it, after links. An address such as `https://…` does not.
 
-    The system resolves `link/..` through the link, and Compose by its letters alone: both must stay inside.
+    The system resolves `link/..` through the link, while Compose just removes both parts. Both must stay inside.
     """
     if not path.is_absolute() or "\0" in str(path):
         return False
@@ -98,7 +102,7 @@ def is_inside(path: Path, folder: Path) -> bool:
 
 
 def is_time_zone(mount: dict[str, Any]) -> bool:
-    """Many projects mount the machine's time zone, and run as well without it."""
+    """Whether a mount is the machine's time zone. Many projects have one, so it is left out instead of refused."""
     return mount["type"] == "bind" and Path(mount["source"]).as_posix() in _TIME_ZONE
 
 
@@ -139,7 +143,8 @@ def _forbidden_settings(service: dict[str, Any]) -> Iterator[str]:
 
 
 def _unknown(settings: dict[str, Any], known_keys: frozenset[str]) -> list[str]:
-    """`privileged: false` asks for nothing, and `x-…` is the author's own note."""
+    """Return the keys that are not known. A false or empty value, as in `privileged: false`, asks for nothing, and a
+    key `x-…` is the author's own note."""
     return [key for key, value in settings.items() if value and key not in known_keys and not key.startswith("x-")]
 
 
@@ -162,7 +167,8 @@ def forbidden(name: str, setting: str) -> str:
 
 
 def _outside(name: str, setting: str, path: Path, folder: Path) -> str:
-    """A relative path has become one beside the copy, which the user does not know."""
+    """Return the sentence for a path outside the project. Compose has made `../x` an absolute path beside the copy,
+    which the user does not know, so such a path is shown as relative again."""
     is_near = path.is_absolute() and path.is_relative_to(folder.parent)
     shown_path = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
     return _(

@@ -1,8 +1,13 @@
-"""Reports what happens in a running project: packets, lines of the logs, starts and exits.
+"""Reports what happens in a running project to an `Observer`: packets, log lines, starts and exits.
 
-One thread delivers the events of all readers. A container gets its address when it starts, and sends at once. So while
-any container is starting, the engine is asked for the addresses *after* events were taken from the queue and *before*
-they are delivered: the observer knows the name of every sender.
+Each `tcpdump` and each container's log has a thread that reads it into one queue. One more thread delivers the queue.
+
+The observer must know a container's address before it gets that container's packets. But a container has an address
+only once it starts, and sends at once. So while any container is starting, the delivering thread works in this order:
+
+1. It takes the waiting events from the queue.
+2. It asks the engine for the addresses. Whoever sent a packet of step 1 has started by now.
+3. It reports the new containers, and then delivers the events.
 """
 
 from __future__ import annotations
@@ -30,7 +35,8 @@ from coreto.tools.compose.plan import RunPlan
 from coreto.tools.compose.podman import FollowedLines, OwnNamesFilter, without_inner_stamps
 
 EVENTS_MAX = 2_000
-"""Maximum pieces of capture and lines that wait. Then the readers wait, and `tcpdump` may lose packets."""
+"""Maximum pieces of capture and lines in the queue. When it is full, the readers wait, and `tcpdump` may lose
+packets."""
 CHUNK_BYTES = 64 * 1024
 BUFFER_KIB = 64 * 1024
 """The kernel's buffer for each `tcpdump`: about a thousand packets."""
@@ -95,11 +101,11 @@ class ProjectWatch:
         self._end_stamps: dict[str, str] = {}
         """When each container last started and ended, as the engine writes it."""
         self._starts = 0
-        """How many starts are over."""
+        """How many `starting` blocks have ended."""
         self._starts_seen = 0
-        """How many of them were over before the engine was last asked."""
+        """How many of them had ended before the engine was last asked for addresses."""
         self._starting = 0
-        """How many starts go on."""
+        """How many `starting` blocks are running."""
         self._events: queue.Queue[Callable[[], None]] = queue.Queue(EVENTS_MAX)
         self._readers: dict[subprocess.Popen[bytes], threading.Thread] = {}
         self._finished = threading.Event()
@@ -108,6 +114,7 @@ class ProjectWatch:
     def begin(self, run: str, bridges: list[str]) -> None:
         """Start a capture on each bridge, and wait until it listens."""
         for source, bridge in enumerate(bridges):
+            # No name lookups, each packet at once and whole, as a pcap stream on the standard output.
             options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -w -".split()
             start = helper_image.tcpdump_arguments(self._engine.traits, run, bridge)
             process = self._engine.spawn(*start, *options, "tcp or udp port 53", stderr=subprocess.PIPE)
@@ -166,7 +173,7 @@ class ProjectWatch:
             self._deliver_waiting()
             with self._lock:
                 self._observer.finish()
-        except Exception as error:  # of any kind: a page that stands still would be wrong
+        except Exception as error:  # of any kind: unreported, it would just leave the page frozen
             self._finished.set()
             self._on_lost(str(error) if isinstance(error, ComposeError) else repr(error))
 

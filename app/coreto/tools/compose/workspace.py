@@ -25,7 +25,7 @@ from coreto.tools.compose.plan import RUN_LABEL
 
 PREFIX = "coreto-"
 REMOVAL_TRIES = 20
-"""A container that is just being created or removed cannot be removed."""
+"""Removal is tried this often, because it fails for a container that is just being created or removed."""
 REMOVAL_PAUSE_SECONDS = 0.5
 """Seconds between two tries."""
 _LISTS = {"container": ("--all",), "network": (), "volume": ()}
@@ -45,7 +45,8 @@ class Workspace:
     def open(cls, engine: Engine) -> Workspace:
         """Make a new workspace, and remove what dead runs have left."""
         cache = platformdirs.user_cache_path("coreto", appauthor=False) / "tap"
-        home = Path(os.path.realpath(Path.home() / "coreto-tap" if engine.is_snap else cache))  # it reads no ~/.*
+        # Docker from a snap cannot read hidden folders such as ~/.cache.
+        home = Path(os.path.realpath(Path.home() / "coreto-tap" if engine.is_snap else cache))
         workspace = cls(engine, home / f"{PREFIX}{secrets.token_hex(4)}")
         try:
             make_folder(workspace.path)
@@ -72,7 +73,8 @@ class Workspace:
         shutil.rmtree(self.path, ignore_errors=True)
 
     def _remove_from_engine(self) -> None:
-        """Each try begins with the containers: one that was created after they were listed keeps its network."""
+        """Remove all that has the run's label. Each try lists the containers again: one that was created after the last
+        listing would keep its network from being removed."""
         for tries_left in reversed(range(REMOVAL_TRIES)):
             try:
                 for kind, options in _LISTS.items():
@@ -87,7 +89,8 @@ class Workspace:
                 return
 
     def _remove_files(self) -> None:
-        """What a container wrote into the copy belongs to root, and only another container can delete it."""
+        """Remove the folders in the workspace. Files that a container wrote may belong to root, so a helper container
+        deletes what is left."""
         for folder in [path for path in self.path.iterdir() if path.is_dir()]:
             shutil.rmtree(folder, ignore_errors=True)
             if folder.exists() and self._engine.has_image(helper_image.IMAGE):
