@@ -61,7 +61,7 @@ class ConnectionWatcher:
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
         self.connection_count = self.one_sided_count = 0
-        """`one_sided_count` counts the connections of which only one end's handshake was captured."""
+        """The connections in all, and those of which only one end's handshake was captured."""
         self.last_retry = 0.0
         """When a program last tried to connect to a ZeroMQ port that has closed."""
         self._findings = findings

@@ -2,9 +2,9 @@
 
 Three findings are made here, without a watcher of their own:
 
-no_heartbeat     a server sends no heartbeats to the reference
-clock_fell       a Lamport value is below the sender's last one on that connection
-clock_ignored    a Lamport value is below one that its sender had read
+    no_heartbeat     a server sends no heartbeats to the reference
+    clock_fell       a Lamport value is below the sender's last one on that connection
+    clock_ignored    a Lamport value is below one that its sender had read
 """
 
 from __future__ import annotations

@@ -140,8 +140,11 @@ class Protobuf(Format):
         return _encode_fields(fields)
 
     def _fitting_types(self, fields: list[_RawField]) -> list[str]:
-        """Return the types that a message may have. They must have all its fields. If several do, the contents must fit
-        too; then those go whose name suggests the other direction, such as `LoginReply` for a request."""
+        """Return the types that a message may have: those with all its fields.
+
+        If there are several, the contents must fit too. If several remain, a type whose name suggests the other
+        direction is dropped, such as `LoginReply` for a request.
+        """
         shape = tuple(dict.fromkeys((number, wire_type) for number, wire_type, _value in fields))
         types = self._types.get(shape)
         if types is None:

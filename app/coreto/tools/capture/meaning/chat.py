@@ -1,10 +1,10 @@
 """Infers what the requests of clients are for, from what follows them. Their words may be in any language.
 
-publish    one of its texts is then the topic of a publication, and another is in that publication
-direct     the same, but the topic is the name of a user
-list       its reply has channels that the request did not name
-create     it is the first message to have the name of a channel
-login      a client begins with it, and it has a name that is no channel
+    publish    one of its texts is then the topic of a publication, and another is in that publication
+    direct     the same, but the topic is the name of a user
+    list       its reply has channels that the request did not name
+    create     it is the first message to have the name of a channel
+    login      a client begins with it, and it has a name that is no channel
 
 The result is a `Form` for each shape: its purpose (`act`), the reason for that, and the paths of its fields. Where
 behaviour does not decide, a known word in the kind does (see `words`), and the reason is then "named".

@@ -2,14 +2,14 @@
 
 A server's name is a text that it alone sends to the reference. The purposes are recognised like this:
 
-rank            a server's first request to the reference
-heartbeat       the request that it then repeats there, with its name
-servers         its reply lists servers
-copy            a message between servers that has the clients' data
-time            its reply has more times in it than an ordinary reply, which has just a timestamp
-election        a message between servers that is followed by an announcement
-announcement    a publication on the topic of elections, usually `servers`, without clients' data. It names one
-                server; if such publications keep alternating between servers, they are heartbeats instead.
+    rank            a server's first request to the reference
+    heartbeat       the request that it then repeats there, with its name
+    servers         its reply lists servers
+    copy            a message between servers that has the clients' data
+    time            its reply has more times in it than an ordinary reply, which has just a timestamp
+    election        a message between servers that is followed by an announcement
+    announcement    a publication on the topic of elections, usually `servers`, without clients' data. It names one
+                    server; if such publications keep alternating between servers, they are heartbeats instead.
 
 The result is a `Form` for each shape: its purpose, and the reason. The reason is "named" if only a known word suggests
 the purpose, and "left" if it was found by elimination.

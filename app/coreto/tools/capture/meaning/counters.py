@@ -1,4 +1,4 @@
-"""Finds the logical clock among the numbers of a message, if neither its name nor Lamport's rule identifies it.
+"""Finds the logical clock among the numbers of a message, if no field is known by its name to be the clock.
 
 In a format such as Protobuf without a schema, a message may be `{1: "ana", 2: 17, 3: 240}`. The clock is the number
 that *rises* from one message of a host to the next. If several do, it is not the one that the reply *echoes*, which is
