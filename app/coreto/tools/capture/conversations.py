@@ -168,8 +168,8 @@ class Conversations:
         """The time, frames and size of each message that came before both socket types of its connection were known."""
         self._early_bytes = 0
         self._waiting_bytes = 0
-        """The size of the open requests. None counts for more than a quarter of the limit, so that one huge request
-        cannot displace all others."""
+        """The size of the open requests. Each counts for at most a quarter of `OPEN_BYTES_MAX`, so that one huge
+        request cannot displace all others."""
         # The messages that may yet be forwarded, by receiver and content. When the first table is full, it replaces the
         # second and begins empty. That limits the memory without removing messages one by one.
         self._recent_messages: dict[tuple[object, bytes], WireMessage] = {}

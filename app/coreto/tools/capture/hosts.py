@@ -429,8 +429,8 @@ class _RoleInference:
             and (len(servers) == len(requesters) or has_broker or _is_asked_for_ranks(host))
         ):
             return "reference", "answers_servers"
-        # No requester may be known as a server yet. They are probably no clients if there is a broker, which clients
-        # would ask, or if they all publish.
+        # It may be the reference even if none of its requesters is known as a server yet. They are probably servers if
+        # there is a broker, which clients would ask instead, or if they all publish.
         is_inner = has_broker or all(_has_socket(requester, "PUB") for requester in requesters)
         if is_inner and host.has_replied and not _request_targets(host) and _is_asked_for_ranks(host):
             return "reference", "answers_servers"

@@ -35,7 +35,7 @@ from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.network import write_address
 
 COUNTING_MAX = 512
-"""About how many subscriptions have the words of requests counted for them at one time."""
+"""Roughly the maximum number of subscriptions for which `on_reply` counts words."""
 COMPARED_MAX = 16
 """Maximum quiet subscriptions of a feed, and words of a subscription, that are examined."""
 WORDS_MAX = 512
@@ -45,7 +45,7 @@ BRIEF_SECONDS = 0.1
 BRIEF_MIN = 3
 """This many connections of a publisher that end this soon show that it opens a socket for each message."""
 UNUSED_MIN = 8
-"""The same is shown by this many connections that stay open and unused, if they were opened one after the other."""
+"""A socket for each message also shows in this many connections, opened one after the other, that stay unused."""
 WORK_MIN = 8
 """Messages that a program has sent, or that others have received, before its silent SUB socket is reported."""
 NAMED_MIN = 5
