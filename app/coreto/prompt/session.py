@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from enum import Enum, auto
@@ -111,6 +111,8 @@ class ChatSession:
         self.last_sent: ChatMessage | None = None
         self.unconfirmed_text = ""
         """The text of a message after `last_sent`, if the servers have refused it or have not replied."""
+        self.resume_counts: Counter[str] = Counter()
+        """How often /resume or /restart was typed for each role."""
         self.plain_file: Path | None = None
         """A file that exists if the prompt should always start in line mode."""
         self.is_host = False

@@ -91,3 +91,26 @@ def test_heal_overtakes_a_stuck_command_but_not_the_fault_before_it(prompt):
     prompt.now += 1
     prompt.finish("/partition s1 | s2")
     prompt.has_begun_only("/remove s1", "not confirmed", "/partition s1 | s2", "/heal")
+
+
+def test_cures_overtake_a_fault_once_it_is_handed_over_and_keep_the_order_of_the_lines(prompt):
+    arrives = threading.Event()
+    confirms = prompt.gates["/pause s1"] = threading.Event()
+
+    def pause():
+        arrives.wait(STATE_SECONDS)
+        prompt.lanes.hand_over()
+        confirms.wait(STATE_SECONDS)
+
+    prompt.lanes.submit("/pause s1", pause)
+    prompt.type("/kill s2", "/status", "/heal", "/kill s3")
+    prompt.now += 100
+    prompt.has_begun_only()
+    arrives.set()
+    prompt.has_begun_only("not confirmed", "/kill s2")
+    for line in ("/kill s2", "/status", "/heal"):
+        prompt.finish(line)
+    overtaking = "not confirmed", "/kill s2", "not confirmed", "/status", "/heal"
+    prompt.has_begun_only(*overtaking)
+    confirms.set()
+    prompt.has_begun_only(*overtaking, "/kill s3")

@@ -14,6 +14,7 @@ import math
 import socket
 import time
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -92,6 +93,9 @@ _NO_CLIENT_LINK = N_(
 class JournalClient(ABC):
     """Reads the journal and the active faults of `coreto up`; every method may raise `ClientError`."""
 
+    on_handed_over: Callable[[], None] | None = None
+    """Called by `ask` before it waits for roles that have not confirmed a fault yet."""
+
     @abstractmethod
     def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]: ...
 
@@ -127,6 +131,8 @@ class JournalClient(ABC):
         code = reply.get("error")
         if code is None:
             if marks := reply.pop("unconfirmed", None):
+                if self.on_handed_over is not None:
+                    self.on_handed_over()
                 self._wait_for_marks(marks)
                 reply["done"] = True
             return reply

@@ -10,12 +10,14 @@ import re
 from collections.abc import Callable, Mapping
 from typing import TypeVar
 
+import msgspec
+
 from coreto.faults.active import describe_active_faults
 from coreto.faults.fault import ControlRequest, Fault
 from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
-from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Restart, Resume
+from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Pause, Restart, Resume
 from coreto.launcher.admin.requests import ShowPage
-from coreto.output.results import Column, Done, Rows
+from coreto.output.results import ALL_WORDS, Column, Done, Rows
 from coreto.prompt.cluster.blank_disk import ask_before_blanking, is_disk_needed
 from coreto.prompt.cluster.coordinator_name import await_coordinator
 from coreto.prompt.commands.prompt import tour
@@ -51,6 +53,8 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
 
     if lesson.lower() in FIRST_STEPS:
         return tour(session)
+    if lesson.lower() in ALL_WORDS:
+        return msgspec.structs.replace(_learning_path_table(), brief=None)
     if lesson:
         kinds = {step.name: step.kind for step in steps(language())}
         if kinds.get(lesson) == "lesson":
@@ -89,10 +93,13 @@ def _learning_path_table() -> Rows:
     first_steps_row = (0, FIRST_STEPS[0], "", _("What to try first, and what to watch"))
     ordered_steps = sorted(steps(language())[1:], key=lambda step: step.kind != "lesson")
     rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in ordered_steps]
-    rows.insert(sum(step.kind == "lesson" for step in ordered_steps), first_steps_row)
+    lesson_count = sum(step.kind == "lesson" for step in ordered_steps)
+    rows.insert(lesson_count, first_steps_row)
     title = _("The path. Take the lessons first, in this order.")
     footer = _("Type /learn {name} to begin in the browser. Scenarios run in this chat.", name=ordered_steps[0].name)
-    return Rows(title, columns, tuple(rows), footer)
+    hint = _("Type /learn {name} to begin in the browser. Scenarios and more: /learn all", name=ordered_steps[0].name)
+    brief_rows = tuple((name, text) for _number, name, _kind, text in rows[: lesson_count + 1])
+    return Rows(title, columns, tuple(rows), footer, brief=Rows(title, (columns[1], columns[3]), brief_rows, hint))
 
 
 @command("/faults", N_("list the active faults"), "/faults", also="falhas")
@@ -147,7 +154,13 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if options == BLANK_FLAG and fault is Restart:
             return _blank_disk(session, names)
         is_needless = fault is Resume and _are_running(session, names)
+        if fault in (Restart, Resume):
+            session.resume_counts.update(names.split(","))
+        earlier_counts = session.resume_counts.copy()
         request = _send_request(session, lambda: read(names, amount, options))
+        if fault is Pause and (session.resume_counts - earlier_counts).keys() >= set(names.split(",")):
+            # The cure has overtaken the wait for the confirmation, and may have been answered already.
+            return Done(_("The pause of {name} was ended by a later command.", name=names))
         if is_needless:
             return Done(_("{name} was not paused by Coreto.", name=names))
         return Done(request.reply())

@@ -1,7 +1,7 @@
 """Executes the lines of one prompt in several queues, so that a line that is stuck does not block the prompt.
 
 `Lanes` has four queues, each with a thread: for the chat, for commands about the cluster, for commands that need no
-server, and for /quit.
+server, and for /quit. A fault that is handed over keeps its thread, and its queue gets another.
 
 Each line has a *position*, and begins when all lines before it have finished. The exception is a line that is *stuck*:
 it has begun, and has waited for the servers for a while.
@@ -9,6 +9,9 @@ it has begun, and has waited for the servers for a while.
 - Any line of another queue overtakes a stuck message, so that a user can look at the cluster and inject faults.
 - Only an *urgent* line, such as /heal, overtakes a stuck command about the cluster. The lines before it become urgent
   too, because it must not overtake those.
+- At a terminal, a fault is *handed over* if the cluster has it, but a role is slow to confirm it. An urgent line or
+  /status overtakes it at once, and takes the lines before it along. The roles carry out faults in the order in which
+  they were handed over, so the effects keep the order of the lines.
 """
 
 from __future__ import annotations
@@ -26,10 +29,13 @@ from coreto.client.errors import new_cancel_token
 from coreto.launcher.program import stop_request
 from coreto.net import seeded_delays
 from coreto.net.cancellation import run_cancellable
-from coreto.prompt.interpreter.parse import Lane, is_urgent, lane_of
+from coreto.prompt.interpreter.parse import Lane, is_urgent, lane_of, passes_faults
 
 WAITING_SECONDS = 0.5
 """After this many seconds, a line that needs the servers is shown as waiting, and counts as stuck."""
+
+HANDED_OVER_MAX = 16
+"""Maximum faults that wait for their confirmation at the same time."""
 
 Outcome = TypeVar("Outcome")
 
@@ -43,6 +49,9 @@ class PendingLine:
         self.position = position
         self.lane = lane
         self.is_urgent = False
+        self.passes_faults = False
+        """Whether the line may overtake a fault that is handed over."""
+        self.is_handed_over = False
         self.has_begun = False
         """False while the line is queued, or waits for another queue."""
         self.token = new_cancel_token()
@@ -50,7 +59,8 @@ class PendingLine:
         self.until = until
 
     def may_overtake(self, stuck_line: PendingLine) -> bool:
-        return self.lane != "leave" and (self.is_urgent or stuck_line.lane == "chat")
+        is_allowed = self.passes_faults if stuck_line.is_handed_over else self.is_urgent or stuck_line.lane == "chat"
+        return self.lane != "leave" and is_allowed
 
 
 class Lanes:
@@ -61,7 +71,12 @@ class Lanes:
         before a line that overtakes an earlier one, unless it was typed to help that one."""
         self._max_wait = max_wait
         self._on_overtake = on_overtake
-        self._executors = {lane: ThreadPoolExecutor(1, f"prompt-{lane}") for lane in get_args(Lane)}
+        self._executors = {
+            lane: ThreadPoolExecutor(1 + HANDED_OVER_MAX if lane == "here" else 1, f"prompt-{lane}")
+            for lane in get_args(Lane)
+        }
+        self._current = threading.local()
+        """Its `line` is the one that the calling thread executes."""
         self._queues: dict[Lane, deque[PendingLine]] = {lane: deque() for lane in get_args(Lane)}
         self._positions = itertools.count(1)
         self._changed = threading.Condition()
@@ -76,12 +91,22 @@ class Lanes:
             future = self._executors[lane].submit(self._run_in_order, pending_line, run, is_reported=not is_urgent_line)
             pending_line.future = future
             self._queues[lane].append(pending_line)
-            if is_urgent_line:
+            if passes_faults(line):
                 for unfinished_line in itertools.chain(*self._queues.values()):
-                    unfinished_line.is_urgent = True
+                    unfinished_line.is_urgent |= is_urgent_line
+                    unfinished_line.passes_faults = True
                 self._changed.notify_all()
         future.add_done_callback(lambda _future: self._drop_finished(lane))
         return future
+
+    def hand_over(self) -> None:
+        """Mark the calling thread's line as a fault that only waits for its confirmation."""
+        line: PendingLine | None = getattr(self._current, "line", None)
+        if line is not None and line.lane == "here":
+            with self._changed:
+                line.is_handed_over = True
+                line.until = time.monotonic()
+                self._changed.notify_all()
 
     def wait_for_pending(self) -> None:
         """Wait until every line has finished, is stuck, or waits for a stuck one. Raise `StopRequested` at a stop."""
@@ -105,7 +130,7 @@ class Lanes:
         cutoff = time.monotonic() - WAITING_SECONDS
         with self._changed:
             blocked_queues = [queue for queue in self._queues.values() if queue and queue[0].submitted_at < cutoff]
-            return sum(len(queue) for queue in blocked_queues)
+            return sum(not line.future.done() for queue in blocked_queues for line in queue)
 
     def cancel(self, *lanes: Lane) -> int:
         """Cancel the unfinished lines of these queues; return the number of those that had not begun."""
@@ -128,11 +153,15 @@ class Lanes:
             executor.shutdown()
 
     def _first_lines(self) -> list[PendingLine]:
-        """Return the first unfinished line of each queue."""
-        first_lines = (
-            next((line for line in queue if not line.future.done()), None) for queue in self._queues.values()
-        )
-        return [line for line in first_lines if line is not None]
+        """Return the unfinished lines of each queue, up to the first that is not handed over."""
+        first_lines = []
+        for queue in self._queues.values():
+            for line in queue:
+                if not line.future.done():
+                    first_lines.append(line)
+                    if not line.is_handed_over:
+                        break
+        return first_lines
 
     def _lines_before(self, line: PendingLine) -> list[PendingLine]:
         return [other for other in self._first_lines() if other.position < line.position]
@@ -160,7 +189,7 @@ class Lanes:
                 self._changed.wait(None if seconds == math.inf else seconds)
             is_overtaking = bool(self._lines_before(line))
             line.has_begun = True
-            if line.lane in ("chat", "cluster"):  # the others need no server, so they cannot get stuck
+            if line.lane in ("chat", "cluster"):  # the others need no server
                 line.until = time.monotonic() + self._max_wait
             self._changed.notify_all()
         if is_overtaking and is_reported:
@@ -168,6 +197,7 @@ class Lanes:
         # Tests add delays here, to find mistakes that depend on the order of threads.
         if seeded_delays.is_on:
             seeded_delays.delay(seeded_delays.LANE)
+        self._current.line = line
         return run_cancellable(run, line.token)
 
     def _drop_finished(self, lane: Lane) -> None:

@@ -14,7 +14,7 @@ from coreto.prompt.errors import ChatError, UsageError, refused
 from coreto.prompt.interpreter.command_definition import QUOTES, Argument, PromptCommand
 from coreto.prompt.interpreter.name_suggestions import nearest_command
 from coreto.texts import _
-from coreto.texts.user_text import HIDDEN, bare, join_surrogates, with_hyphens
+from coreto.texts.user_text import HIDDEN, bare, excerpt, join_surrogates, with_hyphens
 from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.names import clean_channel, clean_name, clean_text, printable
 from coreto.wire.refusal import RefusalError
@@ -78,6 +78,12 @@ def is_urgent(line: str) -> bool:
     return command is not None and command.name in _URGENT_COMMANDS
 
 
+def passes_faults(line: str) -> bool:
+    """Whether a line may overtake a fault that waits for its confirmation (see the module `execution_lanes`)."""
+    command = _command_of(line)
+    return command is not None and command.name in (*_URGENT_COMMANDS, "status", "faults")
+
+
 def _command_of(line: str) -> PromptCommand | None:
     if not is_command(line):
         return PLAIN_TEXT
@@ -97,7 +103,22 @@ def parse(line: str) -> Parsed:
         raise _unknown_command_error(printable(name))
     if command.name == "quit" and name.lower() != "quit" and rest:  # `/sair geral`, `/exit geral`
         command = BY_NAME["leave"]
-    return Parsed(command, arguments_in(command, rest))
+    return Parsed(command, _history_arguments(rest) if command.name == "history" else arguments_in(command, rest))
+
+
+def _history_arguments(rest: str) -> dict[str, str]:
+    """No channel has a space in its name, so such a name is a person's, also without its @."""
+    command = BY_NAME["history"]
+    place, others = _take_word(rest)
+    if " " in place and not place.startswith("@"):
+        return arguments_in(command, f"@{rest}")
+    try:
+        return arguments_in(command, rest)
+    except UsageError as error:
+        if place.startswith("@") or not others[:1].isupper():
+            raise
+        hint = _("For the messages with a person, type /history @{name}.", name=excerpt(rest, QUOTED_INPUT_MAX))
+        raise UsageError(hint) from error
 
 
 def _split(line: str) -> tuple[str, str, str]:

@@ -71,6 +71,8 @@ class LineMode:
         self._is_spoken = is_spoken
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
+        if is_spoken and session.control is not None:  # a script gets its answers in the order of its lines
+            session.control.on_handed_over = self._queues.hand_over
         self._running: deque[Future[None]] = deque()
         self.leave_result: Leave | None = None
         """How the user left, or None before that."""

@@ -113,6 +113,8 @@ class TerminalPrompt:
         self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._queues = Lanes()
+        if session.control is not None:
+            session.control.on_handed_over = self._queues.hand_over
         self._active_at = time.monotonic()
         """When a command or a message was last handled."""
         self._drawn_prompt = FormattedText()

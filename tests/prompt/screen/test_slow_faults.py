@@ -1,0 +1,40 @@
+"""At a terminal, a cure does not wait until a slow server has confirmed a fault."""
+
+import threading
+from contextlib import closing
+
+from prompt_toolkit.input import create_pipe_input
+
+from coreto.client.chat import NetworkChat
+from coreto.launcher.admin.control_client import ControlClient
+from coreto.prompt.session import ChatSession
+from coreto.roles.storage_faults import StorageFaults
+from tests.prompt.fake_screen import Person, Screen
+from tests.support.running import plan, running
+from tests.support.waiting import STATE_SECONDS
+
+
+def test_help_and_heal_begin_while_a_pause_waits_for_a_slow_disk(monkeypatch):
+    monkeypatch.setattr("coreto.launcher.admin.injector.COMMAND_TIMEOUT", 0.2)
+    is_writing, delay_write = threading.Event(), StorageFaults._delay_write
+    monkeypatch.setattr(StorageFaults, "_delay_write", lambda disk: is_writing.set() or delay_write(disk))
+    with running(plan(servers=3)) as cluster, create_pipe_input() as keys:
+        control = ControlClient(cluster.folder.control)
+        addresses = {role: control.info()[role] for role in ("broker", "proxy", "reference")}
+        with closing(NetworkChat(**addresses)) as chat:
+            session = ChatSession(chat, interactive=True)
+            session.attach(control)
+            ana = Person(keys, Screen(200), session, "/login ana", "/join geral")
+            try:
+                ana.types("/slow-disk s1 10s\roi\r")
+                assert is_writing.wait(STATE_SECONDS)
+                ana.sees("✓ <ana> oi")
+                ana.types("/pause s1\r/help\r/heal\r/resume s1\r")
+                screen = ana.sees("ana> /resume s1")
+            finally:
+                ana.types("/slow-disk s1 0\r/quit\r")
+                ana.leaves()
+    since_pause = screen.partition("ana> /pause s1\n")[2]
+    assert since_pause.startswith("ana> /help\n"), screen
+    assert since_pause.index("ana> /heal") < since_pause.index("ana> /resume")
+    assert "The pause of s1 was ended by a later command." in ana.screen.text()
