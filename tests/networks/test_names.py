@@ -79,7 +79,7 @@ def _try_to_be_the_teacher(teacher, projector, bia, caio):
     bia.type("/join @prof")
     expect(bia.page.locator(".chat-heading")).to_contain_text("Private: only the two of you")
     bia.say(GRADE)
-    teacher.shows(rf"\[private\] bia → prof {GRADE}")
+    teacher.shows(rf"\[private\] bia → prof:? {GRADE}")
     expect(projector.page.locator('[data-place="@bia"] .num')).to_have_text("1")
     teacher.type("/message bia vamos rever", "Sent")
     expect(bia.message("vamos rever").locator(".chat-teacher")).to_be_visible()

@@ -24,6 +24,8 @@ from coreto.texts import _
 
 STORED = "✓"
 """The mark before the user's own messages that a majority has stored."""
+SCREEN_COLUMNS, SCREEN_ROWS = 79, 21
+"""The room for an answer in a terminal of 80 by 24, beside the typed command, the status line and the input line."""
 
 
 class DisplayOptions(msgspec.Struct, frozen=True):
@@ -66,6 +68,11 @@ def plain(lines: Iterable[Line]) -> list[str]:
 def render(result: Result, columns: int = 0) -> list[str]:
     """Like `paint`, but without colours."""
     return _plain_within(paint(result, columns=columns), columns)
+
+
+def fits_screen(result: Result, *, spare_rows: int = 0) -> bool:
+    """Whether a result fits into the smallest usual terminal, so that its first line does not scroll away."""
+    return len(paint(result, columns=SCREEN_COLUMNS)) + spare_rows <= SCREEN_ROWS
 
 
 def _plain_within(lines: Iterable[Line], columns: int) -> list[str]:
@@ -121,7 +128,7 @@ def paint_message(
     first, *others = visible_lines(message.message.rstrip("\n"))  # some clients send the end of the typed line too
     style = "mention" if message.mention else ""
     action = first.removeprefix(f"* {visible(message.user)} ")
-    speaker = _speaker(message, open_conversation)
+    speaker = _speaker(message, open_conversation, is_for_terminal=bool(columns))
     if action != first and not message.direct:  # sent with /me
         first = action
         conversation_fragment = speaker[0]
@@ -215,11 +222,13 @@ def _marks(message: ChatMessage) -> Line:
     return [(style, f"{mark} ") for style, mark in marks]
 
 
-def _speaker(message: ChatMessage, open_conversation: str) -> Line:
-    """Return `geral <ana> `, whose first fragment is the channel, or `ana → bia ` for a direct message."""
+def _speaker(message: ChatMessage, open_conversation: str, *, is_for_terminal: bool) -> Line:
+    """Return `geral <ana> `, whose first fragment is the channel, or `ana → bia: ` for a direct message. Scripts
+    read that without its colon."""
     author = visible(message.user)
     if message.direct:
-        return [(nick_style(message.user), author), ("note", f" → {visible(message.conversation)} ")]
+        colon = ":" if is_for_terminal else ""
+        return [(nick_style(message.user), author), ("note", f" → {visible(message.conversation)}{colon} ")]
     conversation = "" if message.conversation == open_conversation else f"{visible(message.conversation)} "
     return [("place", conversation), ("note", "<"), (nick_style(message.user), author), ("note", "> ")]
 

@@ -13,7 +13,7 @@ from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
 from coreto.client.inbox import ChannelChange
 from coreto.output.json_data import data_of
 from coreto.output.render import render
-from coreto.prompt.errors import ChatError
+from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 from tests.prompt.conftest import NOON
 
@@ -183,6 +183,24 @@ def test_unconfirmed_messages_are_always_shown(run, session, chat, message):
     chat.deliver(message("geral", "bia", "forged?", 1, confirmed=False))
     chat.deliver(message("geral", "bia", "no number", None, confirmed=False))
     assert [spoken.confirmed for spoken in session.take_received()] == [False, False]
+
+
+def test_history_of_a_person_needs_no_at_sign(run, chat):
+    chat.people.append("João Pedro")
+    for line in ("/login ana", "/message bia first", '/message "João Pedro" second'):
+        run(line)
+    assert "ana → bia first" in run("/history bia")
+    assert "ana → João Pedro second" in run('/history "João Pedro" 5')
+    with pytest.raises(UsageError, match="type /history @João Pedro"):
+        run("/history João Pedro")
+    with pytest.raises(RefusedError, match="no channel 'nobody'"):
+        run("/history nobody")
+
+
+def test_search_finds_a_direct_message_that_was_sent_from_a_channel(run):
+    for line in ("/login ana", "/join geral", "/message bia exam tomorrow"):
+        run(line)
+    assert "ana → bia exam tomorrow" in run("/search exam")
 
 
 def test_history_command_shows_a_channel_a_conversation_or_the_users_own_messages(run):

@@ -91,7 +91,7 @@ def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal
     answer(shared, code.upper(), "Your name is protected")
     answer(prof, "/join @ana", "Messages to ana are private.")
     prof.types("nota 9\r")
-    shared.sees("[the teacher] [private] prof → ana nota 9")
+    shared.sees("[the teacher] [private] prof → ana: nota 9")
     answer(shared, "/logout", "Note down your code")
     answer(shared, "", "The code is no longer shown.")
     files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").rglob("*") if file.is_file()]
@@ -146,7 +146,7 @@ def asking(terminal, user, machine):
 
 def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_compared_digits(prof, terminal):
     protected(terminal, "ana", "10.0.0.1")
-    answer(prof, "/message ana nota 9", "prof → ana nota 9")
+    answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     ana, digits = asking(terminal, "ana", "10.0.0.2")
     prof.sees("type /class requests")
     answer(prof, "/class requests", digits)
@@ -178,7 +178,7 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
 
 def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
-    answer(prof, "/message ana nota 9", "prof → ana nota 9")
+    answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     code = code_in(answer(ana, "/logout", "Note down your code"))
     classmate, _digits = asking(terminal, "ana", "10.0.0.2")
     answer(prof, "/class admit", "Admitted, without earlier private messages: ana.")

@@ -75,3 +75,12 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
     )
     assert status == RESTART_CLUSTER
     assert "with the same data" in stdout.getvalue()
+
+
+def test_line_mode_says_that_a_code_stays_on_the_screen(session):
+    session.name_dialogue.is_with_person = True
+    session.control = None
+    for line in ("/login ana", "/protect", "/protect"):
+        execute(session, line)
+    assert session.name_dialogue.banner.endswith("(it stays on this screen)")
+    assert execute(session, "").text.startswith("The code stays on this screen")

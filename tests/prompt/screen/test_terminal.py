@@ -281,7 +281,7 @@ def test_a_paste_of_several_lines_is_sent_as_one_message(ana, chat):
 
 def test_message_in_a_conversation_is_shown_as_soon_as_it_is_stored(ana):
     ana.types(f"/join @bia{ENTER}como vai?{ENTER}")
-    ana.sees("✓ [direct] ana → bia como vai?")
+    ana.sees("✓ [direct] ana → bia: como vai?")
     assert "Sent to" not in ana.screen.text()
 
 

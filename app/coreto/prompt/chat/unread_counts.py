@@ -93,6 +93,11 @@ class UnreadCounts:
         with self._lock:
             self._states = {}
 
+    def direct_chats(self) -> list[str]:
+        """Return the direct chats that the user has written in, or has got messages in."""
+        with self._lock:
+            return [conversation for conversation in self._states if conversation.startswith("@")]
+
     def unread(self) -> list[Unread]:
         """Return the conversations with unread messages, beginning with those that have `mentions`."""
         with self._lock:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from coreto.client.errors import ClientError
+from coreto.client.errors import ClientError, RefusedError
 from coreto.output.results import ChatMessage, Column, Done, Messages, Rows, Sent
 from coreto.prompt.chat.after_login import resume_conversations
 from coreto.prompt.chat.history import as_chat_messages, chat_message_of, history_page
@@ -18,6 +18,7 @@ from coreto.prompt.interpreter.command_definition import PromptCommand, argument
 from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
+from coreto.wire.limits import SEARCH_PLACES_MAX
 
 HISTORY_MESSAGES = 100
 """Messages shown by /history without a number."""
@@ -238,7 +239,12 @@ def _sent_confirmation(topic: str, seq: int | None, *, direct: bool) -> str:
 )
 def _history(session: ChatSession, place: str = "", count: str = "") -> Done | Messages:
     place = place or session.require_conversation()
-    scan = scan_latest(partial(history_page, session, place), int(count or HISTORY_MESSAGES), session.ignored)
+    try:
+        scan = scan_latest(partial(history_page, session, place), int(count or HISTORY_MESSAGES), session.ignored)
+    except RefusedError as error:
+        if error.rule != "channel_unknown" or not session.user or place not in session.chat.users():
+            raise
+        return _history(session, f"@{place}", count)
     if not scan.scanned:
         return Done(_empty_history_text(place))
     if not scan.visible:
@@ -262,6 +268,8 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
         session.require_conversation()
         unread_conversations = [unread.place for unread in session.unread_counts.unread()]
         conversations = list(dict.fromkeys([*session.known_names.joined, *unread_conversations]))
+        other_chats = [chat for chat in session.unread_counts.direct_chats() if chat not in conversations]
+        conversations += other_chats[: max(0, SEARCH_PLACES_MAX - len(conversations))]
 
     def report_progress(fraction: float) -> None:
         session.progress = _("searching the history ({percent} %)", percent=int(fraction * 100))

@@ -50,9 +50,11 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
             notice = _("{command} was not carried out. You can type it again.", command=postponed_command)
             session.notices.add(notice)
     if banner and not answer:
-        return Done(
-            _("You can choose another name with /login.") if awaits_code_of else _("The code is no longer shown.")
-        )
+        if awaits_code_of:
+            return Done(_("You can choose another name with /login."))
+        if session.interactive:
+            return Done(_("The code is no longer shown."))
+        return Done(_("The code stays on this screen: clear it before others look."))
     if awaits_code_of and comparable(answer) in ASK:
         return _ask_teacher(session, awaits_code_of)
     if awaits_code_of and not answer.startswith("/"):
@@ -262,9 +264,13 @@ def forget_code(session: ChatSession, user: str) -> None:
     session.chat.codes.forget(user)
     _save_code(session, user, "")
     if code and session.name_dialogue.is_with_person and session.control is None:
-        session.name_dialogue.banner = _(
-            "Note down your code, which this machine has forgotten: {code} (Enter hides it)", code=code
-        )
+        _put_in_banner(session, _("Note down your code, which this machine has forgotten: {code}", code=code))
+
+
+def _put_in_banner(session: ChatSession, sentence_with_code: str) -> None:
+    """Line mode cannot erase a banner."""
+    remark = _("Enter hides it") if session.interactive else _("it stays on this screen")
+    session.name_dialogue.banner = f"{sentence_with_code} ({remark})"
 
 
 def _projector_warning(session: ChatSession, line: str) -> Done | None:
@@ -280,7 +286,7 @@ def _projector_warning(session: ChatSession, line: str) -> Done | None:
 def _show_code(session: ChatSession, user: str, code: str) -> Done:
     if not session.name_dialogue.is_with_person:
         return Done(_("The code of {user} is {code}", user=user, code=code))
-    session.name_dialogue.banner = _("The code of {user} is {code} (Enter hides it)", user=user, code=code)
+    _put_in_banner(session, _("The code of {user} is {code}", user=user, code=code))
     return Done(_("On the other device, log in as {user}, and then type this code.", user=user))
 
 
