@@ -6,6 +6,7 @@ Type `stop 2` to kill server 2, `start 2` to start it again, and `quit` or Ctrl-
 """
 
 import argparse
+import locale
 import os
 import shutil
 import signal
@@ -26,6 +27,29 @@ START_SECONDS, STOP_SECONDS = 60, 5
 HELP = "Type stop 1, start 1 (or 2, or 3), or quit."
 # With one hash seed, all nodes go through a set of strings in the same order, as they do before the judge.
 VARIABLES = {"PYTHONHASHSEED": "0", "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"}
+PORTUGUESE = {
+    HELP: "Digite stop 1, start 1 (ou 2, ou 3), ou quit.",
+    "has ended": "terminou",
+    "The {} did not start.": "O programa {} não iniciou.",
+    "Server {} is running already.": "O servidor {} já está rodando.",
+    "Server {} is stopped already.": "O servidor {} já está parado.",
+    "There is no file {}.": "O arquivo {} não existe.",
+    "The program coreto was not found. Give its path with --coreto.": (
+        "O programa coreto não foi encontrado. Informe o caminho dele com --coreto."
+    ),
+    "Port {} is in use. Quit the Coreto that is running, or choose another --base-port.": (
+        "A porta {} está em uso. Feche o Coreto que está rodando, ou escolha outra --base-port."
+    ),
+    "This Python lacks {}. Install it: {} -m pip install pyzmq msgpack": (
+        "Falta {} neste Python. Instale com: {} -m pip install pyzmq msgpack"
+    ),
+}
+
+
+def translated(text, *values):
+    names = [os.environ.get(name) for name in ("CORETO_LANG", "LC_ALL", "LC_MESSAGES", "LANG")]
+    language = next(filter(None, names), None) or locale.setlocale(locale.LC_CTYPE)  # Windows sets no variable
+    return (PORTUGUESE[text] if language.lower().startswith(("pt", "portuguese")) else text).format(*values)
 
 
 class Cluster:
@@ -44,7 +68,7 @@ class Cluster:
             while not is_in_use(self.base_port + offset):
                 time.sleep(0.2)
                 if self.programs[role].poll() is not None or time.monotonic() > deadline:
-                    sys.exit(f"The {role} did not start.")
+                    sys.exit(translated("The {} did not start.", role))
 
     def start_server(self, number):
         flags = [f"--{role}=tcp://127.0.0.1:{self.base_port + offset}" for role, offset in ROLE_PORTS.items()]
@@ -59,7 +83,7 @@ class Cluster:
 
     def obey(self, words):
         if len(words) != 2 or words[0] not in ("stop", "start") or words[1] not in NUMBERS:
-            print(HELP)
+            print(translated(HELP))
             return
         program = self.programs[f"server {words[1]}"]
         is_running = program.poll() is None
@@ -69,7 +93,8 @@ class Cluster:
         elif words[0] == "start" and not is_running:
             self.start_server(words[1])
         else:
-            print(f"Server {words[1]} is {'running' if is_running else 'stopped'} already.")
+            text = "Server {} is running already." if is_running else "Server {} is stopped already."
+            print(translated(text, words[1]))
 
     def end(self):
         for program in self.programs.values():
@@ -83,7 +108,7 @@ class Cluster:
 def show_output(label, program):
     for line in program.stdout:
         print(f"{label:<9} | {line}", end="")
-    print(f"{label:<9} | has ended\n", end="")
+    print(f"{label:<9} | {translated('has ended')}\n", end="")
 
 
 def find_coreto():
@@ -105,12 +130,13 @@ def main():
     parser.add_argument("--base-port", type=int, default=5555, help="give `coreto chat` the same")
     options = parser.parse_args()
     if not Path(options.file).is_file():
-        sys.exit(f"There is no file {options.file}.")
+        sys.exit(translated("There is no file {}.", options.file))
     if not options.coreto or not shutil.which(options.coreto):
-        sys.exit("The program coreto was not found. Give its path with --coreto.")
+        sys.exit(translated("The program coreto was not found. Give its path with --coreto."))
     for port in (options.base_port + offset for offset in (0, *ROLE_PORTS.values())):
         if is_in_use(port):
-            sys.exit(f"Port {port} is in use. Quit the Coreto that is running, or choose another --base-port.")
+            text = "Port {} is in use. Quit the Coreto that is running, or choose another --base-port."
+            sys.exit(translated(text, port))
     sys.stdout.reconfigure(line_buffering=True, errors="backslashreplace")
     for name in ("SIGTERM", "SIGHUP", "SIGBREAK"):  # so that `finally` runs, also when the terminal is closed
         if hasattr(signal, name):
@@ -120,7 +146,7 @@ def main():
         cluster.start_roles()
         for number in NUMBERS:
             cluster.start_server(number)
-        print(HELP)
+        print(translated(HELP))
         for line in sys.stdin:
             words = line.lower().split()
             if words == ["quit"]:
@@ -135,6 +161,7 @@ if __name__ == "__main__":
         import msgpack  # noqa: F401 -- or each server would fail with a traceback
         import zmq  # noqa: F401
     except ImportError as missing:
-        sys.exit(f"This Python lacks {missing.name}. Install it: {sys.executable} -m pip install pyzmq msgpack")
+        text = "This Python lacks {}. Install it: {} -m pip install pyzmq msgpack"
+        sys.exit(translated(text, missing.name, sys.executable))
     with suppress(KeyboardInterrupt):
         main()
