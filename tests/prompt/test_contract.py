@@ -8,8 +8,8 @@ from babel.messages.pofile import read_po
 
 from coreto.client.errors import UnreachableError
 from coreto.output.json_data import as_json, data_of, error_data
-from coreto.output.render import render
-from coreto.output.results import Facts, Leave
+from coreto.output.render import fits_screen, render
+from coreto.output.results import Facts, Leave, for_person
 from coreto.prompt.commands import BY_NAME, COMMANDS, PLAIN_TEXT
 from coreto.prompt.errors import FAILURES, UsageError
 from coreto.prompt.interpreter.command_definition import GROUPS, placeholder
@@ -18,6 +18,7 @@ from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import lane_of, parse
 from coreto.texts import LANGUAGES, activate
 from scripts.generating.pages.command_pages import PAGES, page
+from tests.support.widths import COLUMNS, too_wide
 
 CATALOGUE = Path(__file__).parents[2] / "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
 ROWS = 24
@@ -209,3 +210,27 @@ def test_help_for_an_unknown_word_suggests_a_command(session, asked, answer):
     except UsageError as error:
         shown = str(error)
     assert answer in shown
+
+
+@with_plain_text
+def test_answer_and_help_of_every_command_fit_one_screen(command, inside, language):
+    for line in (command.example, f"/help {command.name}"):
+        answer = for_person(execute(inside, line))
+        assert too_wide(render(answer, COLUMNS - 1)) == [], line
+        assert fits_screen(answer), "\n".join(render(answer, COLUMNS - 1))
+
+
+@pytest.mark.parametrize("group", GROUPS)
+def test_help_of_every_group_fits_one_screen_and_names_its_commands(group, session, language):
+    lines = render(for_person(execute(session, f"/help {group}")), COLUMNS - 1)
+    assert len(lines) <= ROWS - OTHER_ROWS
+    assert too_wide(lines) == []
+    assert {f"/{command.name}" for command in COMMANDS if command.group == group} <= set(" ".join(lines).split())
+
+
+@pytest.mark.parametrize("name", ["learn", "clocks"])
+def test_short_answer_offers_the_word_that_shows_what_a_pipe_gets(name, inside, language):
+    whole = execute(inside, f"/{name}")
+    assert fits_screen(for_person(whole))
+    offered = render(for_person(whole))[-1].rpartition(": ")[2]
+    assert render(for_person(execute(inside, offered))) == render(whole) != render(for_person(whole))

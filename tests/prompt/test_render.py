@@ -302,6 +302,7 @@ def test_quoted_text_that_poses_as_a_command_cannot_forge_a_message():
     ("line", "lines"),
     [
         ("  up  one two three four five six seven eight", ["  up  one two three four five six seven", "      eight"]),
+        ("S1  a headline                  part one, REQ", ["S1  a headline", "      part one, REQ"]),
         ("- one two three four five six seven eight", ["- one two three four five six seven", "  eight"]),
         (
             "Retry: coreto check server --only S1 -- python s.py",

@@ -278,7 +278,10 @@ def _report(error: _UsageError, *, as_json: bool) -> None:
     if as_json:
         print(json.dumps({"error": str(error), "status": USAGE}))
     else:
-        print(error, file=sys.stderr)
+        from coreto.cli.printing import say  # it loads more than a parser needs
+
+        for line in str(error).split("\n"):
+            say(line)
 
 
 def run_schema(options: argparse.Namespace) -> int:

@@ -28,6 +28,8 @@ PIPED_COLUMNS = 78
 """Width of a story's paragraphs in a pipe or a file, which has no width of its own."""
 LAST_COLUMN_MIN = 30
 """Minimum width into which `fit_line` wraps the last column of a row."""
+COLUMN_INDENT = "      "
+"""Begins a last column that has no room beside the others."""
 
 # Our sentences may quote a user. So that no quoted "command" can forge a message, none has the signs of one.
 _COMMAND = (
@@ -62,14 +64,20 @@ def wrap_text(text: str, max_width: int, indent: str = "") -> Iterator[str]:
 def fit_line(line: str, columns: int) -> list[str]:
     """Wrap a line of a report at `columns`; 0 means no limit.
 
-    A row with aligned columns continues below its last column, and any other line below its first word.
+    A row with aligned columns continues below its last column; if that is too narrow, the column moves to the next
+    line. Any other line continues below its first word.
     """
-    if columns < COLUMNS_MIN:
+    if columns < COLUMNS_MIN or width(line) <= columns:
         return [line]
-    starts = [match[0] for pattern in (_ROW_START, _ITEM_START) if (match := pattern.match(line))]
-    start = next((start for start in starts if width(start) + LAST_COLUMN_MIN <= columns), "")
-    first, *others = wrap_text(line[len(start) :], columns - width(start))
-    return [start + first, *(" " * width(start) + other for other in others)]
+    start = (_ROW_START.match(line) or _ITEM_START.match(line) or [""])[0]
+    rest = line[len(start) :]
+    if width(start) + LAST_COLUMN_MIN <= columns:
+        first, *others = wrap_text(rest, columns - width(start))
+        return [start + first, *(" " * width(start) + other for other in others)]
+    if not start.endswith("  ") or not start.strip():
+        return list(wrap_text(line, columns))
+    indent = " " * (len(line) - len(line.lstrip(" "))) + COLUMN_INDENT
+    return [*wrap_text(start.rstrip(" "), columns, indent), *wrap_text(indent + rest, columns, indent)]
 
 
 def fold_line(line: Line, columns: int, prefix: str = CONTINUATION) -> list[Line]:

@@ -40,8 +40,8 @@ _TAGS = re.compile(r"<summary>(.*)</summary>|</?details>|\A<!--.*-->\n")
 _CELL = re.compile(r"(?<!\\)\|")
 
 
-def markdown_lines(text: str, max_columns: int) -> Iterator[str]:
-    """Yield a page of Markdown as lines of at most `max_columns` columns; only code may be wider."""
+def markdown_lines(text: str, max_columns: int, *, wraps_headings: bool = False) -> Iterator[str]:
+    """Yield a page of Markdown as lines of at most `max_columns` columns; only code and headings may be wider."""
     numbers = count(1)
     previous_kind = ""
     text = _TAGS.sub(lambda tag: f"## {tag[1]}" if tag[1] else "", _LINKS.sub("", text))
@@ -60,7 +60,7 @@ def markdown_lines(text: str, max_columns: int) -> Iterator[str]:
             case "table":
                 yield from _table(content, max_columns)
             case "heading":
-                yield from underlined(_plain(content))
+                yield from underlined(_plain(content), max_columns if wraps_headings else 0)
             case "item":
                 yield from _item(block["mark"], next(numbers), content, max_columns)
             case _:
@@ -115,6 +115,7 @@ def hanging_indent(mark: str, text: str, max_columns: int) -> Iterator[str]:
         mark = " " * len(mark)
 
 
-def underlined(title: str) -> list[str]:
+def underlined(title: str, max_columns: int = 0) -> list[str]:
     """Return a heading with a line below it."""
-    return [title, "─" * len(title)]
+    lines = list(wrap_text(title, max_columns))
+    return [*lines, "─" * max(map(len, lines))]

@@ -97,6 +97,8 @@ class Drawing(msgspec.Struct, frozen=True):
     title: str
     lines: tuple[TextLine, ...]
     footer: tuple[str, ...] = ()
+    legend: tuple[str, ...] = ()
+    """Explains the words of the diagram, to a person at a terminal."""
 
 
 class Messages(msgspec.Struct, frozen=True):
@@ -132,4 +134,6 @@ Result = Done | Rows | Facts | Drawing | Messages | Sent | Leave
 
 def for_person(result: Result) -> Result:
     """Return the form of a result that a person at a terminal sees. Pipes, JSON and the page get the whole result."""
+    if isinstance(result, Drawing):
+        return Drawing(result.title, result.lines, (*result.legend, *result.footer))
     return result.brief if isinstance(result, Rows) and result.brief is not None else result

@@ -103,6 +103,8 @@ def fact_lines(facts: Facts, line_width: int) -> list[str]:
     for pair, fact in zip(pairs, facts.facts, strict=True):
         if fact.is_copied:
             lines.append(padded(pair, [widest, 0]))
+        elif max(map(width, wrap_text(pair[1], max_width))) > max_width:  # such as a long id
+            lines += [GAP + pair[0], *wrap_text(2 * GAP + pair[1], line_width, 2 * GAP)]
         else:
             lines += _row_with_wrapped_last_cell(pair, [widest, 0], max_width)
     return lines

@@ -1,6 +1,7 @@
 """Shortens the explanations of `why` to the few steps that a person needs, in words that need no lesson.
 
-An election has five: the cause, who noticed it, why this server ran, its majority, and the result.
+An election has five: the cause, who noticed it, why this server ran, its majority, and the result. If a server with a
+higher rank waits to take over, that is a sixth.
 """
 
 from __future__ import annotations
@@ -24,7 +25,8 @@ def election_briefly(chain: Sequence[Event]) -> list[Step]:
     earlier_events = chain[: chain.index(wins[-1])] if wins else chain
     suspicions = [event for event in earlier_events if isinstance(event, ev.Suspected)]
     ending = _victory(earlier_events, wins[-1]) if wins else _latest_attempts(chain)
-    steps = [*_causes(earlier_events), *steps_briefly([*suspicions[:1], *ending])]
+    waits = [event for event in chain[len(earlier_events) :] if isinstance(event, ev.HandoverChanged)]
+    steps = [*_causes(earlier_events), *steps_briefly([*suspicions[:1], *ending, *waits[-1:]])]
     return sorted(steps, key=lambda step: chain.index(step[0]))
 
 

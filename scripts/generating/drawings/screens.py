@@ -20,10 +20,8 @@ from contextlib import contextmanager, suppress
 from itertools import pairwise
 from pathlib import Path
 
-import msgspec
-
 from coreto.launcher.data.folder import DataFolder
-from scripts.generating.drawings.terminal_picture import Part, draw, middle_events
+from scripts.generating.drawings.terminal_picture import Part, draw
 from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, environment
 from tests.support.waiting import wait_until
@@ -295,7 +293,7 @@ CHAT_GOES_ON = {
     ),
 }
 """Title, texts and captions of the picture in the README, by language."""
-PICTURE_COLUMNS = 100
+PICTURE_COLUMNS = 80
 
 
 def chat_goes_on(folder: Path) -> None:
@@ -310,14 +308,13 @@ def chat_goes_on(folder: Path) -> None:
             ana.waits(f"✓ <ana> {texts[1]}")
             time.sleep(SETTLE_SECONDS)
             ana.types("/why coordinator")
-            ana.waits("s2", 12)
+            ana.waits("/why coordinator", 2)
             time.sleep(SETTLE_SECONDS)
             begins = f"✓ <ana> {texts[0]}", "> /kill s3", f"✓ <ana> {texts[1]}", "> /why coordinator"
             parts = [
                 Part(f"{number}  {caption}", begin)
                 for number, (caption, begin) in enumerate(zip(captions, begins, strict=True), 1)
             ]
-            parts[-1] = msgspec.structs.replace(parts[-1], leave_out=middle_events)
             picture = draw(ana.shows(escapes=True), PICTURE_COLUMNS, parts, title)
             (PICTURES / f"chat-goes-on-{lang}.svg").write_text(picture, "utf-8")
             ana.types("/quit")

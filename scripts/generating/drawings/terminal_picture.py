@@ -6,7 +6,7 @@ It is dark where the reader prefers dark pages, and light elsewhere: the colours
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import groupby
 from xml.sax.saxutils import escape
 
@@ -40,8 +40,6 @@ class Part(msgspec.Struct, frozen=True):
     caption: str
     first: str
     """The text in the first row; the part ends where the next one begins."""
-    leave_out: Callable[[list[str]], range] = lambda rows: range(0)
-    """Returns the rows that a dotted line replaces."""
 
 
 def draw(screen: str, columns: int, parts: Sequence[Part], title: str) -> str:
@@ -53,11 +51,8 @@ def draw(screen: str, columns: int, parts: Sequence[Part], title: str) -> str:
     for part, begin, end in zip(parts, begins, [*begins[1:], len(rows)], strict=True):
         drawn.append(f'<text class="c" x="{EDGE}" y="{y + 20}">{escape(part.caption)}</text>')
         y += CAPTION
-        left_out = part.leave_out(texts[begin:end])
-        for at, row in enumerate(rows[begin:end]):
-            if at in left_out and at != left_out[0]:
-                continue
-            drawn.append(_row([("⋮", "default", False, False)] if at in left_out else row, y))
+        for row in rows[begin:end]:
+            drawn.append(_row(row, y))
             y += ROW
         y += ROW // 2
     width, height = round(columns * LETTER + 2 * EDGE), y + EDGE // 2
@@ -78,12 +73,6 @@ def cells_of(screen: str, columns: int) -> list[list[Cell]]:
         row = [terminal.buffer[at][column] for column in range(columns)]
         found.append([(cell.data, cell.fg, cell.bold, cell.reverse) for cell in row])
     return found
-
-
-def middle_events(rows: list[str]) -> range:
-    """Return the rows of a story between its first and last three events."""
-    events = [at for at, row in enumerate(rows) if re.match(r"  \d\d:\d\d:\d\d", row)]
-    return range(events[3], events[-3]) if len(events) > 7 else range(0)
 
 
 def _row(row: list[Cell], y: int) -> str:

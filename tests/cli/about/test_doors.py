@@ -13,7 +13,7 @@ from coreto.teaching.scenarios.reading import names
 from coreto.texts import LANGUAGES
 from tests.support.program import run
 
-LINES_MAX = 40
+LINES_MAX = 22
 
 
 def listed(text):
@@ -25,7 +25,7 @@ def test_help_fits_one_screen_and_begins_with_the_chat(language):
     shown = run("--lang", language, "--help").stdout
     assert len(shown.splitlines()) <= LINES_MAX
     assert max(map(len, shown.splitlines())) < 80
-    assert listed(shown)[:3] == ["up", "chat", "learn"]
+    assert listed(shown)[:5] == ["up", "chat", "learn", "guide", "simulate"]
     assert "coreto help" in shown
 
 

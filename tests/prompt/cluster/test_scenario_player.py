@@ -51,7 +51,7 @@ def test_lesson_at_the_prompt_opens_on_the_page(go_on, control):
 
 
 def test_unknown_lesson_is_refused(go_on):
-    with pytest.raises(ChatError, match="type /learn to see all steps"):
+    with pytest.raises(ChatError, match="type /learn all to see the steps"):
         go_on("/learn nothing")
 
 

@@ -6,7 +6,7 @@ from coreto.journal.traffic_events import Applied, Traffic
 from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.output.json_data import data_of
 from coreto.output.render import render
-from coreto.output.results import ChatMessage, Done, Drawing
+from coreto.output.results import ChatMessage, Done, Drawing, for_person
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 from tests.support.journals import real
@@ -26,6 +26,13 @@ def test_the_last_election_is_drawn_with_its_messages(session, killed):
     for words in ("suspects s3", "promise", "noop", "announcement", "acknowledges the first write", "●"):
         assert words in drawn
     assert data_of(result)["drawing"][0].split()[:3] == ["s1", "s2", "s3"]
+
+
+def test_person_gets_the_meaning_of_each_kind_of_message_and_a_pipe_does_not(session, killed):
+    result = execute(session, "/diagram coordinator")
+    added = [line for line in render(for_person(result)) if line not in render(result)]
+    assert {"call", "call_answer", "prepare", "promise"} <= {line.partition(":")[0] for line in added}
+    assert not any(line.startswith("refuse") for line in added)
 
 
 def test_path_of_the_last_message_is_drawn(session, killed):

@@ -41,7 +41,7 @@ ANSWERS = {
     "/partition s1": "Put | between groups, and commas between names: s1 | s2,s3.",
     "/partition s1 | s1,s2": "s1 is in both groups: put it in only one.",
     "/drop s1 s2 30% --kind x": KIND,
-    "/lab 99": "There is no step 99: type /learn to see all steps.",
+    "/lab 99": "There is no step 99: type /learn all to see the steps.",
     "/up": "The cluster is already running.",
 }
 

@@ -47,7 +47,8 @@ def run_guide(options: argparse.Namespace) -> int:
         return DONE
     text += _solution_of(chapter, pages)
     width = columns(sys.stdout) or COLUMNS_MAX
-    write_lines(sys.stdout, _sheet(chapter, text, width) if options.sheet else list(markdown_lines(text, width)))
+    page = markdown_lines(text, width, wraps_headings=sys.stdout.isatty())
+    write_lines(sys.stdout, _sheet(chapter, text, width) if options.sheet else list(page))
     return DONE
 
 

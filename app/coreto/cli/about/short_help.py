@@ -20,24 +20,35 @@ class Group(NamedTuple):
     first: str
     """The commands on the first screen."""
     further: str
+    is_explained: bool = True
+    """False if the first screen only names the commands."""
 
 
 GROUPS = (
     Group(N_("Chat"), "up chat", "bot pub sub"),
-    Group(N_("Learn"), "learn open", "tour guide scenario play simulate diagram plot export"),
+    Group(N_("Learn"), "learn guide simulate", "open tour scenario play diagram plot export"),
     Group(N_("Your own project"), "tap check", "dialects schema admin"),
-    Group(N_("Run a lab"), "server status exec", "reference broker proxy view key members promote remove watch wait"),
-    Group(N_("Data"), "backup restore", "erase reset recover move-log"),
-    Group(N_("This machine"), "doctor", "selftest bench completion help"),
+    Group(
+        N_("Run a lab"),
+        "server status exec",
+        "reference broker proxy view key members promote remove watch wait",
+        is_explained=False,
+    ),
+    Group(N_("Data"), "backup restore", "erase reset recover move-log", is_explained=False),
+    Group(N_("This machine"), "doctor", "selftest bench completion help", is_explained=False),
 )
 
 
 def overview(*, is_complete: bool = False) -> str:
     usage = _("usage: coreto [COMMAND] [OPTIONS]")
-    lines = [usage, "", _("A distributed chat that is also a laboratory of distributed systems.")]
+    lines = [usage, _("A distributed chat that is also a laboratory of distributed systems.")]
     for group in GROUPS:
-        names = f"{group.first} {group.further}" if is_complete else group.first
-        lines += ["", _(group.heading), *_rows(names.split())]
+        if is_complete:
+            lines += ["", _(group.heading), *_rows(f"{group.first} {group.further}".split())]
+        elif group.is_explained:
+            lines += [_(group.heading), *_rows(group.first.split())]
+        else:
+            lines.append(f"{_(group.heading)}: {', '.join(group.first.split())}")
     lines.append("")
     if not is_complete:
         lines.append(_("All commands: coreto help"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from coreto.cli.teaching.exercises import offer_exercises, solved_exercises, wri
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
+from coreto.output.results import ALL_WORDS
 from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
 from coreto.page.teaching.own_lessons import LessonError, read_own, warnings_of
 from coreto.prompt.interpreter.name_suggestions import nearest
@@ -58,13 +60,16 @@ def run_learn(options: argparse.Namespace) -> int:
     manual = find_chapter(MANUAL, chapters(documents(), language))
     assert manual is not None
     numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
-    if options.step is None and options.json:
+    wants_all = (options.step or "").lower() in ALL_WORDS and not os.path.isfile(options.step)  # noqa: PTH113 -- never raises
+    is_list = options.step is None or wants_all
+    if is_list and options.json:
         order = {step.name: place for place, step in enumerate(path, 1)}
         listed = [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]
         show_data({"steps": listed, "solved_exercises": sorted(solved_exercises(options.data))})
         return DONE
-    if options.step is None:
-        show_lines(_listed(path, solved_exercises(options.data)))
+    if is_list:
+        is_brief = sys.stdout.isatty() and not wants_all
+        show_lines(_first_screen(path) if is_brief else _listed(path, solved_exercises(options.data)))
         return DONE
     for number, name in enumerate(NUMBERED, 1):
         if options.step.lower() in (str(number), name, numbered[name].name):
@@ -85,6 +90,18 @@ def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
     """`order` is the place of the step on the path."""
     kind = step.kind if order else "page"
     return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
+
+
+def _first_screen(path: list[Step]) -> Iterator[str]:
+    tour, *lessons = (step for step in path if step.kind in ("tour", "lesson"))
+    longest = max(len(step.name) for step in lessons)
+    yield _("To begin, run `coreto learn tour`.")
+    yield f"  {tour.name:{longest}}  {tour.title}"
+    yield _("Then take the lessons, in this order:")
+    yield from (f"  {step.name:{longest}}  {step.title}" for step in lessons)
+    yield ""
+    yield _("Take a lesson on the page, under Learn, alone or with a class; here you read its plan.")
+    yield _("For the puzzles, scenarios and exercises of each lesson, run `coreto learn all`.")
 
 
 def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
@@ -111,7 +128,7 @@ def _read_file(options: argparse.Namespace) -> int:
     if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
         if near := nearest(wanted, list(NUMBERED)):
             raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
-        raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn`.", name=wanted), USAGE)
+        raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn all`.", name=wanted), USAGE)
     if file.suffix == ".py":
         raise CommandError(_("To test an exercise, run `coreto simulate {file}`.", file=wanted), USAGE)
     try:

@@ -26,6 +26,7 @@ from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Sent
 from coreto.output.control_characters import write_lines
 from coreto.output.dates import MomentError, read_moment
+from coreto.output.line_wrapping import wrap_text
 from coreto.output.results import Drawing
 from coreto.page.hosting.journal_page import page_parts, warn_if_truncated
 from coreto.texts import _
@@ -50,7 +51,7 @@ from coreto.views.picture.event_selection import (
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
 from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
-from coreto.views.picture.plot import COLUMNS_DEFAULT, write_sparklines
+from coreto.views.picture.plot import COLUMNS_DEFAULT, RANGE_COLUMNS, write_sparklines
 from coreto.views.picture.series import series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
@@ -124,7 +125,10 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
-        write_lines(sys.stdout, write_sparklines(series, columns(sys.stdout) or COLUMNS_DEFAULT))
+        max_columns = columns(sys.stdout)
+        beside_curves = " " * (max_columns - RANGE_COLUMNS + 1)
+        lines = write_sparklines(series, max_columns or COLUMNS_DEFAULT)
+        write_lines(sys.stdout, [part for line in lines for part in wrap_text(line, max_columns, beside_curves)])
     elif is_tapped(events):
         raise NothingToShowError(_("The capture has no messages about this."))
     else:

@@ -64,7 +64,7 @@ class ScenarioPlayer:
         by_number = {str(number): name for number, name in enumerate(scenarios, 1)}
         self._name = by_number.get(name_or_number, name_or_number)
         if self._name not in scenarios:
-            raise ChatError(_("There is no step {name}: type /learn to see all steps.", name=name_or_number))
+            raise ChatError(_("There is no step {name}: type /learn all to see the steps.", name=name_or_number))
         self._scenario = scenarios[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}

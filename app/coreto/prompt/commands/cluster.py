@@ -25,7 +25,7 @@ from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.net import cancellation
 from coreto.net.own_address import host_of
 from coreto.output.dates import MomentError, read_moment
-from coreto.output.render import render
+from coreto.output.render import fits_screen
 from coreto.output.results import ALL_WORDS, Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
 from coreto.prompt.cluster.admin_results import announcement_result, election_table
@@ -71,14 +71,13 @@ CLOCK_COLUMNS = (
     "error",
 )
 """The columns of /clocks."""
+BRIEF_CLOCK_COLUMNS = ("name", "offset", "adjustment", "error")
 LOG_DEFAULT = 20
 """Notices shown by /log without a number."""
 TRACE_DEFAULT = 20
 """Events that /trace shows without a number."""
 FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN = 8, 16
 """Maximum steps shown from the beginning and from the end of an explanation."""
-SCREEN_COLUMNS, SCREEN_ROWS = 79, 19
-"""The room for an answer in a terminal of 80 by 24, beside the command, a status of three rows, and the input line."""
 PORTUGUESE = {
     "coordenador": "coordinator",
     "fora": "down",
@@ -216,11 +215,19 @@ def _remove(session: ChatSession, server: str) -> Done:
     return removal_result(name, members)
 
 
-@command("/clocks", N_("compare the clocks of the servers"), "/clocks", also="relogios")
-def _clocks(session: ChatSession) -> Rows:
+@command("/clocks [all|tudo]", N_("compare the clocks of the servers"), "/clocks", "/clocks all", also="relogios")
+def _clocks(session: ChatSession, detail: str = "") -> Rows:
     footer = "" if session.control is None else _left_out_clocks_footer(session.control)
-    table = clock_table(session.chat.clocks(), CLOCK_COLUMNS)
-    return _explain_if_empty(msgspec.structs.replace(table, footer=footer), session)
+    clocks = session.chat.clocks()
+    table = msgspec.structs.replace(clock_table(clocks, CLOCK_COLUMNS), footer=footer)
+    if not table.rows:
+        return _explain_if_empty(table, session)
+    brief = msgspec.structs.replace(
+        clock_table(clocks, BRIEF_CLOCK_COLUMNS),
+        title=_("How far each clock is ahead of this machine's, and how it was last adjusted:"),
+        footer=" ".join([footer, _("Every measurement: /clocks all")]).strip(),
+    )
+    return table if detail else msgspec.structs.replace(table, brief=brief)
 
 
 @command(
@@ -431,7 +438,7 @@ def brief_table(title: str, steps: Sequence[tuple[Event, str]], question: str) -
     columns = Column("when", _("when")), Column("what", _("what happened"))
     rows = tuple((_event_time(event.time), description) for event, description in steps)
     table = Rows(title, columns, rows, _("Every step: {command} all", command=question))
-    while len(table.rows) > 1 and len(render(table, SCREEN_COLUMNS)) > SCREEN_ROWS:
+    while len(table.rows) > 1 and not fits_screen(table, spare_rows=2):  # in trouble, the status has 3 rows
         table = msgspec.structs.replace(table, rows=table.rows[1:])
     return table
 
@@ -519,7 +526,7 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
     from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
     from coreto.views.picture.draw import draw_svg, picture_of
     from coreto.views.picture.event_selection import AROUND, EVENTS_MAX, LAST_EVENTS, DiagramFilter
-    from coreto.views.picture.text import write_text
+    from coreto.views.picture.text import explain_messages, write_text
 
     what, path = _picture_and_file(what, file)
     journal = session.need_journal()
@@ -539,7 +546,9 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
         notices += write_file(path, draw_svg(events, filters))
         return Done(" ".join([*notices, _("The diagram is in {file}.", file=path)]))
     picture = picture_of(events, filters)
-    return Drawing(f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer)
+    return Drawing(
+        f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer, explain_messages(picture)
+    )
 
 
 def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:

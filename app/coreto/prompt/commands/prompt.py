@@ -8,6 +8,7 @@ import msgspec
 
 from coreto.client.errors import ClientError
 from coreto.launcher.program.program_name import typed_program
+from coreto.output.render import fits_screen
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import (
@@ -67,6 +68,12 @@ FIRST_SCREEN = {
     N_("Learn"): {"page": N_("see it in the browser"), "learn": N_("lessons and scenarios")},
 }
 """The commands that /help shows, under their headings, each with a shorter help text if it needs one."""
+SHORT_HELPS = {
+    "top": N_("compare the servers"),
+    "promote": N_("turn a learner into a voter"),
+    "diagram": N_("draw what happened"),
+}
+"""Further shorter help texts, for a group that would not fit one screen."""
 
 
 @command("/tour", N_("the same as /learn first-steps"), "/tour", also="passeio roteiro")
@@ -150,7 +157,17 @@ def _short_usage(definition: PromptCommand) -> str:
 def _group_help(group: str) -> Rows:
     columns = Column("usage", _("command")), Column("help", _("what it does"))
     rows = tuple((definition.usage, _(definition.help)) for definition in COMMANDS if definition.group == group)
-    return Rows(_("Commands: {group}", group=_(GROUPS[group])), columns, rows)
+    table = Rows(_("Commands: {group}", group=_(GROUPS[group])), columns, rows)
+    if fits_screen(table):
+        return table
+    short_helps = {name: text for commands in FIRST_SCREEN.values() for name, text in commands.items()} | SHORT_HELPS
+    brief_rows = tuple(
+        (_short_usage(definition), _(short_helps.get(definition.name) or definition.help))
+        for definition in COMMANDS
+        if definition.group == group
+    )
+    title = _("Commands: {group}. To see how to type one: /help COMMAND", group=_(GROUPS[group]))
+    return msgspec.structs.replace(table, brief=Rows(title, columns, brief_rows))
 
 
 def _command_help(name: str) -> Facts:

@@ -73,7 +73,7 @@ MEANINGS: dict[Kind, str] = {
     "file": N_("a new file"),
     "address": N_("one of the addresses of this machine"),
     "command": N_("a command, or a group of commands"),
-    "lesson": N_("a step of the path (to see all, type /learn)"),
+    "lesson": N_("a step of the path (for the list, type /learn all)"),
     "text": N_("any text, to the end of the line"),
     "moment": N_("12:00:00, 2025-03-01T12:00:00 or `now`"),
     "roles": N_(

@@ -12,6 +12,7 @@ from coreto.launcher.program.standard_streams import stoppable_input
 from coreto.net.threads import ThreadGroup
 from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
 from coreto.output.json_data import as_json, data_of
+from coreto.output.line_wrapping import fit_line
 from coreto.output.render import render
 from coreto.output.results import Done, Leave
 from coreto.prompt.screen.line_mode import lines_to_execute, prepare_input, write_failure
@@ -58,7 +59,9 @@ def printing_news(project: TappedProject) -> Iterator[None]:
                 has_ended = True
                 notices.append(project.run.end_reason)
             try:
-                write_lines(sys.stderr, [f"· {visible(sentence)}" for sentence in notices])
+                columns = shutil.get_terminal_size().columns - 1 if sys.stderr.isatty() else 0
+                lines = [line for sentence in notices for line in fit_line(f"· {visible(sentence)}", columns)]
+                write_lines(sys.stderr, lines)
             except OSError:  # the terminal was closed
                 return
 

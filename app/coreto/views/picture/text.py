@@ -17,7 +17,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coreto.texts import _
+from coreto.texts import N_, _
 from coreto.views.picture.model import Arrow, Cell, Dot, Picture
 
 LANE_COLUMNS_MIN = 5
@@ -40,6 +40,16 @@ FAULTY = "░"
 DOWN = "·"
 NETWORK_FAULT = "!"
 """Shown beside the time while a network fault is active."""
+MESSAGE_MEANINGS = {
+    "call": N_("asks whether the others still hear a coordinator (the pre-vote)"),
+    "call_answer": N_("the answer to that question"),
+    "prepare": N_("a candidate asks for a vote"),
+    "promise": N_("a vote for the candidate"),
+    "refuse": N_("a refused vote"),
+    "announcement": N_("the winner tells all subscribers"),
+    "append": N_("the coordinator sends entries of the log"),
+    "ack": N_("the entries are on the sender's disk"),
+}
 
 
 class TextLine(msgspec.Struct, frozen=True):
@@ -53,6 +63,12 @@ class TextLine(msgspec.Struct, frozen=True):
 
 def write_text(picture: Picture) -> list[TextLine]:
     return _TextDiagram(picture).lines()
+
+
+def explain_messages(picture: Picture) -> tuple[str, ...]:
+    """Return one line for each kind of message between Coreto's servers that the picture shows."""
+    kinds = {arrow.label.partition(" ")[0] for arrow in picture.arrows}
+    return tuple(f"{kind}: {_(meaning)}" for kind, meaning in MESSAGE_MEANINGS.items() if kind in kinds)
 
 
 class _TextDiagram:
