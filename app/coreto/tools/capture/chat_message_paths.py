@@ -1,8 +1,8 @@
 """Follows each chat message (a *post*) from its client to the servers, so that a diagram can show who has it.
 
 A server gets a post in the client's request, or later in a copy from another server, or in a publication. Such a later
-message counts as carrying the post if it contains the post's text. Bots repeat their texts, so the text alone may fit
-several posts: `_posts_carried_by` chooses among them.
+message counts as carrying the post if it contains the post's text, and has no other known purpose. Bots repeat their
+texts, so the text alone may fit several posts: `_posts_carried_by` chooses among them.
 
 A *route* is the way in which a post reaches a server: the pattern, the kind and the port of the message, such as
 `request sync 5560`. The same post may reach a server on several routes.

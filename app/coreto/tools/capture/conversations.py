@@ -330,8 +330,8 @@ class Conversations:
         message.pattern = "publication"
         message.topic = write_word(topic)
         content = topic + message.body
-        # Only a proxy forwards publications. So the origin is looked for only if the sender could be a proxy, and the
-        # message is remembered only if the receiver could be one.
+        # The origin is looked for only if the sender could be a proxy, and the message is remembered only if the
+        # receiver could be one.
         if direction.listens or direction.socket == "XPUB" or direction.sender.only_relays:
             message.origin = self._find_origin(message, content)
         if not direction.listens or message.receiver_socket == "XSUB" or direction.receiver.only_relays:

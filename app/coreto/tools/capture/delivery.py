@@ -119,8 +119,8 @@ class RepSocket(SocketModel):
         return "" if b"" in message.frames[:-1] else "no_delimiter"
 
     def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
-        """Mark the requests as doubtful. While the program works on one request, the others wait in a queue, which
-        ZeroMQ discards when their connection ends."""
+        """Mark the requests as doubtful. While the program works on one request, the others wait in a queue. The
+        capture does not show whether it still reads them after their connection has ended."""
         for request in unanswered:
             request.is_doubtful = not request.dropped
 

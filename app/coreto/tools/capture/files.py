@@ -1,7 +1,7 @@
 """Reads the files that `coreto tap` takes: packet captures, `.proto` files, and the corrections in a `check.toml`.
 
-Unlike live traffic, a file can be read several times. `read_capture` uses that, so that what it learns late, such as
-the role of a host, holds from the first message on:
+Unlike live traffic, a file can be read several times. `read_capture` uses that, so that what only later packets
+show, such as the role of a host, holds from the first message on:
 
 1. A *preview* reads the beginning of the file.
 2. If it meets connections that are older than the capture, a survey of the whole file infers their socket types.

@@ -40,8 +40,7 @@ class JournalWriter:
         self._guesses: dict[str, Inferred] = {}
 
     def note(self, event: Event, lane: str, time: float) -> None:
-        """Write an event on a lane. Its time is raised to that of the lane's previous event, unless it is a log
-        line."""
+        """Write an event on a lane, whose time never goes back. A log line is exempt, and does not advance it."""
         # A container's log line may arrive before packets that are older than it. If it advanced the lane's time, those
         # packets would be moved forward too, and a request could appear after its reply.
         if isinstance(event, Logged):

@@ -53,8 +53,8 @@ class Host:
     is_named: bool = False
     """Whether its name was given, and not made from its address or its messages."""
     is_socket: bool = False
-    """Whether it stands for a single socket. If several programs share an IP address, as on loopback, each socket is a
-    host until it is known to which program it belongs."""
+    """Whether it is a *loose* socket. If several programs share an IP address, as on loopback, a socket whose program
+    is unknown is a host of its own."""
     addresses: tuple[str, ...] = ()
     """On a shared address: the address and port of each of its sockets."""
     role: str = "unknown"

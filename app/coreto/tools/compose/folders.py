@@ -210,7 +210,7 @@ def is_link(path: Path) -> bool:
 
 
 def _is_left_out(path: Path) -> bool:
-    """Whether an entry is not copied. A Python environment is not, because it links to this machine's Python."""
+    """A Python environment is left out too: it links to this machine's Python, which no container has."""
     return path.name in NOT_COPIED or os.path.isfile(path / "pyvenv.cfg")  # noqa: PTH113 -- it raises no error
 
 
@@ -222,8 +222,8 @@ def _is_junction(status: os.stat_result) -> bool:
 def _copy_link(link: Path, target: Path, folder: Path) -> bool:
     """Copy a link that stays inside `folder`; raise `RefusedError` for any other.
 
-    The new link is relative, so it points into the copy and not into the original. Return False if no link can be made,
-    as on Windows outside Developer Mode, and the caller must copy what it points to.
+    The new link is relative, so that a container's writes cannot follow it into the original. Return False if the
+    caller must copy what it points to instead: Windows makes links only in Developer Mode.
     """
     end = Path(os.path.realpath(link))
     if not end.is_relative_to(folder):

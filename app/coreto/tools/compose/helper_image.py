@@ -46,7 +46,8 @@ def tcpdump_arguments(traits: EngineTraits, run: str, bridge: str) -> list[str]:
     """Return a `docker run` of `tcpdump` on a bridge; its other options follow.
 
     A rootless engine keeps its bridges in a network namespace of its own, which the container must enter. The further
-    capabilities for that give no power over the machine, because a rootless engine has none to give.
+    capabilities for that count only inside the engine's user namespace, and do not make the container root on the
+    machine.
     """
     capabilities = ("NET_RAW", "SETUID", "SETGID")
     command = ("tcpdump", "-i", bridge)

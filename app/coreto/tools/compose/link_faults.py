@@ -19,8 +19,8 @@ from coreto.tools.compose.plan import RunPlan
 AT_ONCE = 4
 """Containers whose rules are changed together."""
 RANDOM_VALUES = 1 << 32
-"""The range of `meta random`, the random number with which a rule drops a share of the packets. The usual `numgen` is
-not used, because the kernel of Docker Desktop for macOS lacks it."""
+"""The range of `meta random`, the random number with which a rule drops a share of the packets. It is in every
+kernel with nftables, while `numgen` is missing in that of Docker Desktop for macOS."""
 
 
 TCP_HEADER_BYTES = 20, 60
@@ -105,7 +105,8 @@ class Firewalls:
         self._rules[name] = rules
 
     def _load(self, network: str, rules: list[str]) -> None:
-        """Replace Coreto's table of rules, from a helper container that joins the Docker network `network`.
+        """Replace Coreto's table of rules, from a helper container. `network` is its `--network`: `container:NAME` puts
+        it into the network namespace of that container.
 
         The script is one transaction. It declares the table first, so that `delete` succeeds even if there is none.
         """

@@ -192,7 +192,7 @@ class RunPlan:
         """Return the text of the compose file that runs.
 
         `resolvers` has the address of the name server (the visitor) in each network. `held_back` are containers that
-        are not started now, so no other may depend on them.
+        this start leaves out; the others do not wait for them.
         """
         volumes = self._model.get("volumes", {})
         return _as_compose_file(

@@ -54,7 +54,7 @@ _USUAL_CAPABILITIES = frozenset({
 _TIME_ZONE = ("/etc/localtime", "/etc/timezone")
 _FILE_IMAGE = re.compile(r"(dir|oci|oci-archive|docker-archive|docker-daemon|containers-storage|ostree|sif|tarball):")
 _PLAIN_NAME = re.compile(r"[\w./:@-]+")
-"""A name without a comma or `=`, with which it could add a field to an option of `docker build`."""
+"""A name that is safe inside an option of `docker build`, where a comma or `=` could add a field."""
 _OWN_NETWORKS = (None, "bridge", "overlay")
 
 

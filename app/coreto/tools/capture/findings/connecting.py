@@ -233,8 +233,7 @@ class ConnectionWatcher:
                 continue
             known_host = self._hosts.by_address(source)
             if refusals.retries >= RETRIES_MIN or (known_host and known_host.links):
-                # If each machine is refused at the same port of the other, both call `connect` and neither calls
-                # `bind`.
+                # Each is refused at the same port of the other: probably both call `connect`, and neither `bind`.
                 opposite_attempt = self._machine_of(port.machine), Port(self._machine_of(source), port.number)
                 is_mutual = opposite_attempt in self._refused and source != port.machine
                 fields = self._port_fields(port)

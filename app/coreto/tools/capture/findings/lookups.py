@@ -50,7 +50,7 @@ class LookupWatcher:
             return
         # A name without a dot is meant to be a container's. A failure for any other counts only if a known host asked.
         is_short = "." not in lookup.name
-        # In a network that cannot reach the internet, no answer comes at all, so a repeated question must count too.
+        # A name server that cannot be reached gives no answer at all, so a repeated question must count too.
         is_unanswered = lookup.is_question and is_short and not self._hosts.is_live
         if is_unanswered or (lookup.failed and (is_short or self._hosts.by_address(client_address))):
             if len(self._first_asked_at) < NAMES_MAX:

@@ -96,7 +96,7 @@ class PublicationWatcher:
         if feed is None:
             return
         subscription = feed.subscriptions.get(topic)
-        # It was cancelled. The proxy may rightly drop what it has not yet sent.
+        # It was cancelled, or is beyond the model's limits. The proxy may rightly drop what it has not yet sent.
         if topic not in feed.socket.topics:
             feed.excused += feed.in_flight(message.time)
             if subscription:
@@ -159,8 +159,8 @@ class PublicationWatcher:
                 break
             self._unwanted.popleft()
             self._unwanted_bytes -= message.size
-            # The proxy asked for this topic, although no subscriber in the capture did. So it has one that is not
-            # captured.
+            # The proxy asked for this topic, although no subscriber in the capture did. It may have a subscriber that
+            # the capture does not show.
             is_for_unseen = (
                 message.receiver_socket == "XSUB" and topic is not None and topic not in self._subscribed_topics
             )

@@ -6,7 +6,7 @@ These findings come from the models in `delivery`, which say that a socket drops
     not_a_subscription              a PUB socket got a message that is no subscription
     same_routing_id, second_peer    a socket serves only one of two connections, which are then *contested*
 
-These are about a request that was accepted, but has no reply:
+These are about a request that has no reply, although no socket is known to have dropped it:
 
     unanswered                      a request has waited too long
     no_server                       it waits at a ROUTER to which nothing else is connected

@@ -4,9 +4,9 @@ A *claim* is a server's announcement of itself. Two claims by different servers 
 mistake: when servers start one after the other, each may announce itself, and the earlier ones give way without sending
 anything. So a pair is reported only if the later claim never reached the earlier server, or if the pair is *contested*.
 
-In the bully algorithm, a server of higher rank answers a claim at once with its own. Such an *objection* is correct,
-and just reverses the pair. The pair is contested if the earlier server claims again later than that, or if the two keep
-objecting to each other.
+In the bully algorithm, a server of higher rank answers a claim at once with its own. So a prompt second claim,
+an *objection*, just reverses the pair; ranks are not compared. The pair is contested if the earlier server claims again
+after `OBJECTION_SECONDS`, or if the two keep objecting to each other.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ INTEGER_BITS_MAX = 256
 
 _CONSTANTS = {"NONE": None, "NEWTRUE": True, "NEWFALSE": False}
 _TUPLES = {"EMPTY_TUPLE": 0, "TUPLE1": 1, "TUPLE2": 2, "TUPLE3": 3, "EMPTY_LIST": 0, "EMPTY_SET": 0}
-"""The instructions that make a sequence of a fixed length, with the number of values that they take from the stack."""
+"""The instructions that make a tuple, list or set from a fixed number of values on the stack, with that number."""
 _CALLS = {"REDUCE": 2, "NEWOBJ": 2, "NEWOBJ_EX": 3}
 """The instructions that call a class or a function, with the number of values that they take from the stack."""
 _known_zones = cache(available_timezones)
@@ -42,7 +42,7 @@ class _Node:
     """`list`, `dict`, or None for a plain value."""
     start: int = -1
     """The offset of the instruction that holds a plain value, for `replace`. It is -1 if there is none, or if the value
-    is used twice, so that a replacement would change both places."""
+    is used twice, because a replacement would then change both places."""
 
 
 class Pickle(Format):

@@ -392,8 +392,8 @@ def _guess_value(wire_type: int, value: Any, depth: int) -> object:  # noqa: ANN
     inner = _try_to_split(value) if depth < DEPTH_MAX else None
     if not inner:
         return value if text is None else text
-    # The bytes are both printable and a valid message. A number in it is probably made of letters by chance, unless the
-    # first byte is a newline: that is the tag of a string in field 1.
+    # If the bytes are printable too, a number in the message is probably made of letters by chance, unless the first
+    # byte is a newline: that is the tag of a string in field 1.
     has_number = any(inner_wire_type != _BYTES for _number, inner_wire_type, _value in inner)
     if text is not None and text[0] != "\n" and has_number:
         return text

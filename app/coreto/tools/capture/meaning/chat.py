@@ -1,4 +1,4 @@
-"""Infers what the requests of clients are for, from what follows them. Their words may be in any language.
+"""Infers what the requests of clients are for, from the traffic around them. Their words may be in any language.
 
     publish    one of its texts is then the topic of a publication, and another is in that publication
     direct     the same, but the topic is the name of a user
@@ -84,8 +84,8 @@ class ClientProtocol:
         names = {str(leaf.value) for leaf in listed_texts if leaf.path in self.list_paths or not self.list_paths}
         if names:
             return names
-        # The reply has no list. The names may be the words of one string, or the keys of one map: take all words or
-        # keys beside a known channel.
+        # No list has names. They may be the words of one string, or the keys of one map: take all words or keys beside
+        # a known channel. This also covers a list of one, which may look like no list.
         names = self.channels & reply.tokens
         word_lists = [words for text in reply.texts if len(words := words_in(text)) > 1 and names.intersection(words)]
         maps = {leaf.path[:depth] for leaf in reply.leaves for depth, key in enumerate(leaf.path) if key in names}
@@ -178,8 +178,9 @@ class ClientProtocol:
     def _unpublished_form(self, shape: Shape, reply_tokens: set[str]) -> Form | None:
         """Recognise a request to publish of which no publication was seen, or return None.
 
-        Its channel is a text that also occurs in replies (`reply_tokens`), as in a list of channels. Unless its kind
-        has a word for publishing, it must name that channel `REPEATS_MIN` times, and have another text.
+        Its channel is a text that also occurs in replies (`reply_tokens`), as in a list of channels. It must name that
+        channel `REPEATS_MIN` times, and have another text. If its kind has a word for publishing, neither is required,
+        and a field with a key such as `channel` is preferred.
         """
         group = self._groups[shape]
         named_act = self._acts_by_name[shape]

@@ -238,7 +238,8 @@ def _is_time_text(text: str) -> bool:
 
 
 def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Leaf], *, is_top: bool = False) -> None:
-    """Append the leaves of `value` to `leaves`. The elements of a list all get the key `[]`."""
+    """Append the leaves of `value` to `leaves`. The elements of a list all get the key `[]`, unless the list is the
+    whole frame (`is_top`)."""
     if len(leaves) >= LEAVES_MAX:
         return
     if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:

@@ -297,7 +297,7 @@ class _SocketJoiner:
                     self._join(socket, group.sockets[0])
 
     def _place_listeners(self) -> None:
-        """Join a listening socket with the only server that may own it: all the other servers have connected to it."""
+        """Join a listening socket with the only server that may own it. One that has connected to it does not."""
         servers = [group for group in self._distinct_groups() if self._is_server(group)]
         for socket in self._sockets:
             if (

@@ -216,7 +216,7 @@ class SocketSurvey:
             if sender.sent <= EXAMINED_MAX:
                 _record_field_values(message, sender)
                 self._vote(message, sender, stamp)
-                # A broker may pass on only a part of a body that has just arrived. A short part could match by chance.
+                # A broker may unwrap a body that has just arrived, and send a part. A short part could match by chance.
                 if sender.listens and len(body := message.body) > 16:
                     sender.relays |= {
                         inlet

@@ -200,8 +200,7 @@ class PacketReader:
         return options
 
     def _deliver(self, time: float, link_type: int, packet: bytes) -> None:
-        """Pass a packet on. If its time is damaged, or a little earlier than the previous packet's, it gets that
-        time."""
+        """Pass a packet on. It gets the previous packet's time if its own is damaged, or a little earlier."""
         if 0 <= time < TIME_MAX and not 0 < self._time - time < JITTER_SECONDS:
             self._time = time
         self.count += 1

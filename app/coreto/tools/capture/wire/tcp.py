@@ -325,8 +325,8 @@ class Connections:
         return stream
 
     def _make_room(self) -> None:
-        """Forget connections until at least a tenth of the table is free. Those without a ZeroMQ handshake go first, so
-        that a port scan does not displace the system's own."""
+        """Forget the oldest connections without a ZeroMQ handshake, up to half of the table, so that a port scan does
+        not displace the system's own. If less than a tenth is free after that, the oldest of the others go too."""
         others = [stream for stream in self._open.values() if not stream.zmtp.socket]
         for stream in others[: CONNECTIONS_MAX // 2]:
             self._forget(stream)

@@ -3,7 +3,7 @@
 A greeting is followed by frames. Nothing marks the start of a frame, so after invalid bytes the rest cannot be read.
 
 A frame has one byte of flags, its length in 1 byte (in 8 with the flag LONG), and its data. The flag MORE says that the
-message goes on in the next frame. A frame with the flag COMMAND belongs to no message; the first one, the handshake,
+message goes on in the next frame. A frame with the flag COMMAND belongs to no message; one of them, in the handshake,
 names the type of the socket.
 """
 
