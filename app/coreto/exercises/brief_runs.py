@@ -2,14 +2,17 @@
 
 Some bugs need four or five particular faults in a row, which `strikes.draw_strikes` would hardly ever draw. Even these
 plans need many attempts, so their runs are *brief*: they end as soon as the judge's goal is met. `catalogue` says which
-level uses which plan.
+level uses which plan. A plan ignores its level, so list it only in one that has all its kinds of faults.
 
 Read `strikes` first. To read a plan:
 
-- `Strike(cue, moves, pause, rotation, n)` waits for the cue, and then makes the moves. With `n`, it comes at the n-th
-  such cue; without, after the previous strike.
-- `Move(harm, victims, count)` is a fault that lasts for `count` further strikes; with 0, it is as short as possible.
-  Its default victim is the node that gave the cue.
+- `Strike(cue, moves, pause, rotation, n)` waits for the cue, and then makes the moves. Without `n`, it waits for
+  its turn in the list. With `n` (`occurrence`), it is a *reflex*: it comes at the n-th such cue, wherever it is listed.
+  So the first strike in a list need not be the first to happen.
+- `Move(harm, victims, count)` is a fault that ends with the `count`-th further strike, reflexes not counted. The
+  default is 1; with 0, the fault is as short as possible.
+- The default victim is the *actor*, the node that gave the cue. The *partner* is the node whose message caused the cue,
+  or else any other node. The *bystander* is the third one.
 - A *burst* is a node's new messages to several nodes, such as its requests for votes. A *winner* is a node that is the
   first to report something (`Cue.NEWS`), such as its own election. A *text* is a client's chat message.
 - To *tear* is to crash a node between two `store` calls of one handler.
@@ -28,7 +31,7 @@ NODES = (1, 2, 3)
 REQUEST_SECONDS = 0.1
 """The time of the first requests."""
 ROUNDS_MAX = 3
-"""A plan disturbs at most this many rounds of the nodes' algorithm, such as attempts to be elected."""
+"""How many rounds a plan has strikes for. A round is one attempt of the nodes' algorithm, such as an election."""
 PAUSE_SECONDS_MAX = 2.0
 TEARS_MAX = 5
 
@@ -56,7 +59,8 @@ _ON_REACTION: dict[tuple[Move, ...], int] = {
 def draw_rivalry(random: Random, seed: int) -> Schedule:
     """Give the nodes different texts, and let each burst reach a bare majority or nobody.
 
-    The first node that decides is never heard again. The others then get what was held back, and must decide the same.
+    The first node that confirms or shows a text is never heard again. The others then get what was held back, and must
+    put the same text first. This finds, for example, a Paxos whose proposer ignores a value that was accepted earlier.
     """
     receivers = random.sample(NODES, random.choice((1, 3, 3, 3, 3, 3, 3, 3)))
     requests = [Request(REQUEST_SECONDS, node, {"text": f"m{number}"}) for number, node in enumerate(receivers, 1)]
@@ -74,9 +78,11 @@ def draw_rivalry(random: Random, seed: int) -> Schedule:
 def draw_overtaking(random: Random, seed: int) -> Schedule:
     """Let an old round's messages arrive after a newer round was won.
 
-    1. The first burst of a node, or the answers to it, are held back.
+    1. An early burst, or the answers to it, are held back.
     2. A node wins. Its messages about that are lost, and it crashes for good.
     3. The node whose vote made it win restarts, and then the held messages arrive.
+
+    If that voter has not stored its vote, it now votes again, and one epoch gets two coordinators.
     """
     hold = Move(random.choice((Harm.HOLD_SENT, Harm.HOLD_ANSWERS)))
     strikes = [
@@ -91,9 +97,11 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
 def draw_succession(random: Random, seed: int) -> Schedule:
     """Isolate each of the first winners, one after the other.
 
-    They are reconnected just in time to receive one more node's burst. That node then crashes for good.
+    They are reconnected just in time to receive one more node's burst. That node then crashes for good. This finds,
+    for example, a coordinator that steps down for a newer epoch, but sets no timer for the next election.
     """
     winner_count = random.randint(1, len(NODES) - 1)
+    # The counts go down, so that all isolations end with the same strike: the last one.
     strikes = [Strike(Cue.NEWS, (Move(Harm.ISOLATE, Victims.ACTOR, count),)) for count in range(winner_count, 0, -1)]
     strikes.append(Strike(Cue.BURST, (Move(Harm.KILL),), round(random.uniform(0.0, PAUSE_SECONDS_MAX), 2)))
     return Schedule(seed, len(NODES), strikes=tuple(strikes), is_brief=True)
@@ -103,7 +111,7 @@ def draw_backlog(random: Random, seed: int) -> Schedule:
     """Leave one survivor with the longer log, and the other with the newer one.
 
     The first winner is isolated, and gets several texts that it cannot replicate. Its successor reaches only one other
-    node, and crashes for good.
+    node, and crashes for good. If the survivors compare their logs wrongly, a ✓ is lost, or neither can be elected.
     """
     texts = (Move(Harm.REQUEST),) * random.randint(2, 4)
     strikes = (

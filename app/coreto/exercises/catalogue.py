@@ -1,6 +1,6 @@
 """The exercises and their levels. An exercise has only the levels that its algorithm promises to survive.
 
-A level is tested with many seeds. Each seed gives these runs, in this order:
+A level is tested with many seeds. Each seed gives these runs, as far as the level has them, in this order:
 
 1. One *blind* run, with faults at random times (`schedule`).
 2. *Aimed* runs, whose faults wait until a node does something, such as winning an election (`strikes`).
@@ -72,8 +72,8 @@ class Level(NamedTuple):
     brief_runs: tuple[BriefRunSource, ...] = ()
     """They follow the other runs of each seed."""
     occasional_runs: tuple[OccasionalRun, ...] = ()
-    """Add new runs at the end of these. The runs of a seed share one random generator, so a run in an earlier place
-    would change what the later ones draw, and a seed would no longer repeat a failure of an earlier release."""
+    """Add new runs at the end of these. The aimed runs of a seed share one random generator, so a run in an earlier
+    place would change what the later ones draw, and a seed would not repeat a failure of an earlier release."""
 
     @property
     def harms(self) -> list[Harm]:

@@ -5,15 +5,15 @@ the judge names as evidence of the failure. It then follows these causes backwar
 
     a message    to the step that sent it
     a timer      to the step that set it, unless the node has made the very same step before, as with a heartbeat
-    any step     to the steps that gave its node the variables, the disk and the running timers that it found
+    any step     to the steps that gave its node the variables, the disk and the running timers that it began with
     a restart    to the steps that wrote the disk
 
 So steps that bring a node back to where it was, such as a ping and its pong, are left out. They may still matter,
 because they restart timers; the diagram never calls them irrelevant.
 
 The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
-goal in time. Such a run often ends in a *loop* that repeats the same steps (see `repetition`). The diagram then shows
-the causes of the loop (the *way in*), and one *round* of it.
+goal in time. Such a run, or one whose traffic keeps growing, often ends in a *loop* that repeats the same steps (see
+`repetition`). The diagram then shows the causes of the loop (the *way in*), and one *round* of it.
 """
 
 from __future__ import annotations
@@ -64,13 +64,17 @@ def loop_of(run: Run) -> Loop | None:
 
 
 def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
-    """Return the steps that gave each node its state at the start of the loop, and those that sent its messages."""
+    """Return the steps before the loop that explain it.
+
+    They gave each node its state at the start of the loop, or sent a message that arrives in the round. Such a sender
+    is left out if a step of the round passes the same lines.
+    """
     assert run.failure is not None
     steps = run.steps[: loop.start]
     senders = [step.cause for step in loop.round if step.cause and step.kind is StepKind.MESSAGE]
     repeated_paths = set(map(path_of, loop.round))
     earlier_roots = {*roots, *(sender for sender in senders if path_of(sender) not in repeated_paths)}
-    # With `is_late`, `_with_causes` explains the last state of every node, which here is its state as the loop begins.
+    # With `is_late`, `_with_causes` explains the last state of each running node: here, as the loop begins.
     chosen = _with_causes(
         Run(steps, run.failure._replace(is_late=True)), [step for step in steps if step in earlier_roots]
     )
@@ -103,7 +107,7 @@ def steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
 
 
 def idle_lives(run: Run) -> list[list[Step]]:
-    """Return the steps since its last start of each node that is stuck, or in which no timer fires during the loop."""
+    """Return the current life (`_last_lives`) of each node that is stuck, or that has no timer firing in the loop."""
     assert run.failure is not None
     loop = loop_of(run) if run.failure.is_late else None
     if loop is None:
@@ -154,7 +158,7 @@ def _interrupted_steps(run: Run) -> Iterator[Step]:
 
 
 def _last_lives(run: Run) -> list[list[Step]]:
-    """Return the steps since its last start of each node that is up at the end."""
+    """Return a list for each node that is up at the end: its current *life*, the steps since it last started."""
     steps_by_node: dict[int, list[Step]] = {}
     for step in run.steps:
         if step.kind is StepKind.CRASH:
@@ -206,7 +210,8 @@ class _Lane:
         self._positions_by_state: dict[Hashable, list[int]] = {}
         self._first_firings: dict[Hashable, Step] = {}
         self._chosen = [0]
-        """The chosen positions, in order. The node's first start is always among them, but is not shown for that."""
+        """The chosen positions, in order. Position 0, the node's first start, is here only so that every other one has
+        a chosen predecessor. It is shown only if it is a root or a cause."""
         crash_count = 0
         for position, step in enumerate(self._steps):
             assert step.state is not None
@@ -259,5 +264,6 @@ class _Lane:
             path.append(stop)
 
     def _firing(self, step: Step) -> Hashable:
+        """Return what makes two firings of a timer equal: its name, and the states before and after."""
         position = self._positions[step]
         return step.subject, self._states[position - 1], self._states[position]

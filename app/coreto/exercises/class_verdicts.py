@@ -21,7 +21,7 @@ from coreto.texts import _
 STEPS_PER_SEED = 150_000
 """Calls of handlers that one file may use for each seed. The slowest of our own solutions needs about a fortieth."""
 SECONDS_PER_SEED = 18
-"""The same in processor time. It is so generous that only a file with very slow handlers meets this limit first."""
+"""Processor time for each seed. It is so generous that only a file with very slow handlers meets this limit first."""
 SEEDS_MIN = 200
 """A search of fewer seeds gets the limits of this many, because shrinking a failure takes work too."""
 NOT_JUDGED = "not-judged"

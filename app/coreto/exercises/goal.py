@@ -22,8 +22,8 @@ HOLD_TIMERS = 3
 HOLD_SECONDS_MIN, HOLD_SECONDS_MAX = 2.0, 20.0
 """The goal must hold for `HOLD_TIMERS` times the longest timer of the run, within these limits."""
 LONG_HOLD_PERIOD = 20
-"""For one seed in this many, the goal must hold for `HOLD_SECONDS_MAX`. The longest timer can mislead: a node may count
-many short timers before it acts."""
+"""For one seed in this many, the run without `strikes` must hold the goal for `HOLD_SECONDS_MAX`. The longest timer can
+mislead: a node may count many short timers before it acts."""
 
 
 class GoalWatch:

@@ -76,7 +76,7 @@ class Monitor:
         return lines[-1] if lines else None
 
     def note_error(self, error: BaseException | None) -> None:
-        """Called with each exception in her code, caught or not. Ctrl-C is raised again, so she cannot hide it."""
+        """Called with an exception that enters an `except` of hers, or leaves her code. Ctrl-C is raised again."""
         if isinstance(error, KeyboardInterrupt):
             raise error
 

@@ -1,7 +1,7 @@
 """Looks for a run in which the learner's solution of an exercise fails.
 
-Each seed gives several *schedules*, plans of faults and requests (see `catalogue`), and each is simulated. The first
-that fails is shrunk, and then run once more with everything recorded that its diagram needs. A few more seeds may be
+Each seed gives one or more *schedules*, plans of faults and requests (see `catalogue`), and each is simulated. The
+first that fails is shrunk, and then run once more with everything recorded that its diagram needs. More seeds may be
 tried after that, because another failure may be shorter to read.
 """
 

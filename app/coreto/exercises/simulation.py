@@ -180,7 +180,7 @@ class _Host:
         """The running step, or else the last one."""
         self._has_sent_or_reported = False
         self._has_stored = False
-        """These two flags are about the running step."""
+        """Whether the running step has done so. The same holds for `_has_stored`."""
         self._late_store: _CrashPoint | None = None
         """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
         self._further_stores: list[_CrashPoint] = []

@@ -4,6 +4,7 @@ Faults at random times rarely hit the few milliseconds in which an algorithm is 
 times in a row. So the plan is a list of *strikes*. A strike waits for a *cue*, such as "a node has reported something
 new". The node that gave the cue is the *actor*. The strike then makes its *moves*: each is one fault or request, for
 the actor or for other nodes. Neither cues nor moves depend on what a message means, so they work with any algorithm.
+If the cue does not come in time, the strike is made anyway, with an arbitrary node as its actor.
 
 Strikes happen in the order of the list. A *reflex* is a strike outside that order: it comes at the n-th cue of its
 kind, for example at the third answer of the run. A *round* is one attempt of the nodes' algorithm, such as an election.
@@ -43,7 +44,8 @@ class Cue(Enum):
     PROMPTED_STORES = auto()
     """Several stores in a handler that another node's message has caused. Usually that message begins a newer round."""
     GOAL = auto()
-    """The nodes meet the judge's goal, at one of the simulation's periodic checks. No handler gives this cue."""
+    """The nodes meet the judge's goal, at one of the simulation's periodic checks. No handler gives this cue, so the
+    strike's `rotation` chooses the actor."""
     ANSWER = auto()
     """A node replies to the sender of a message, with bytes that it has never sent, not even before a crash."""
     BURST = auto()
@@ -123,8 +125,8 @@ class Strike(NamedTuple):
     pause: float = 0.0
     """Seconds after the previous strike in which cues are ignored."""
     rotation: int = 0
-    """A random number that chooses among equally good nodes, old messages or stores: the choice is `candidates[rotation
-    % len(candidates)]`. For `SCATTER`, it is the seed."""
+    """A random number that chooses among equally good nodes, old messages or stores, as
+    `candidates[rotation % len(candidates)]`. For `SCATTER`, it is the seed."""
     occurrence: int = 0
     """0 for a strike that waits for its turn. With n > 0 it is a reflex, and comes at the n-th cue of its kind."""
 
@@ -137,7 +139,7 @@ RESTART_HARMS = (Harm.CRASH, Harm.INTERRUPT, Harm.TEAR, Harm.ABANDON)
 STRIKES_MIN, STRIKES_MAX = 4, 9
 """The range of the number of strikes that `draw_strikes` draws."""
 REFLEX_COUNT = 24
-"""A run has reflexes for this many occurrences of a cue."""
+"""`_draw_reflexes` covers this many occurrences of each cue, and `draw_scattering` twice as many bursts."""
 
 
 class _Chances(NamedTuple):
@@ -173,7 +175,7 @@ StrikeSource = Callable[[Random, Collection[Harm]], tuple[Strike, ...]]
 def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
     """Draw a few cues and tactics, and build all strikes from those.
 
-    Many bugs need the same fault three times in a row, which independent draws would seldom give.
+    Some bugs need the same fault three times in a row, which independent draws would seldom give.
     """
     cues = [draw_weighted(random, _CUES) for _cue in range(3)]
     chances = random.choice((_CUTTING, _CUTTING, _DELAYING))
@@ -183,7 +185,7 @@ def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
         pause = random.choice((0.0, 0.0, 0.0, 0.3))
         moves = random.choice(tactics) if random.random() < 0.85 else ()  # some strikes only end faults
         strikes.append(Strike(random.choice(cues), moves, pause, random.randrange(ROTATIONS)))
-    # A last strike without moves, so that the faults before it last until the next news.
+    # A last strike without moves ends the previous faults at the next news, instead of at their time limit.
     strikes.append(Strike(Cue.NEWS))
     if Harm.CRASH in harms and random.random() < 0.5:
         reflex_cues = random.choice(([Cue.ANSWER], [Cue.LEARNING], [Cue.LEARNING], [Cue.ANSWER, Cue.LEARNING]))

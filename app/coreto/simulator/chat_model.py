@@ -43,8 +43,8 @@ class ChatModel:
         self.executed: dict[int, Command] = {}
         """The commands that had an effect, by log index."""
         self.unlisted: set[str] = set()
-        """The users whose first login came while the class was closed. `users` does not list them until it is open
-        again."""
+        """The users whose first login came while the class was closed. The service `users` omits them until the
+        class is open again."""
         self._is_closed = self._is_slow = False
         self._muted: dict[str, str] = {}
         """For each muted user: the computer that is muted with that user, or an empty string."""
@@ -57,7 +57,7 @@ class ChatModel:
         self._first_unanswered: dict[int, int] = {}
         """For each session of a broker: the lowest `seq` that may still be executed."""
         self._seen_keys: set[tuple[int, int]] = set()
-        """The (session id, `seq`) of every command so far."""
+        """The (session id, `seq`) of the commands so far, to recognize their copies."""
         self._attempts: dict[str, tuple[bool, tuple[int, int]]] = {}
         """For each request id: whether its latest attempt succeeded, and the key of its latest attempt through a
         broker."""
@@ -70,7 +70,8 @@ class ChatModel:
 
         - the broker has already answered its `seq`, or its session is unknown;
         - its key was seen before, so it is another copy from the broker;
-        - an attempt with the same `id` has succeeded, or a later attempt through a broker was executed.
+        - an attempt with the same `id` has succeeded;
+        - it came through a broker, and a later attempt with the same `id` through a broker was executed.
         """
         if command.kind == "open":  # a broker opens a session, whose id is this log index
             self._first_unanswered[index] = 0

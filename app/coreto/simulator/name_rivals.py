@@ -1,13 +1,18 @@
-"""Clients that compete for protected names in a random run, and the check that a name never has two owners (I18).
+"""The clients (*rivals*) that compete for protected names in a random run, and the check of invariant I18: a name never
+has two owners.
 
 The rules under test (replication.md §7, "Protected names" and "Requests for names"):
 
 - `protect` gives a free name to whoever sends a secret *code*. From then on, the name can be used only with that code.
+  Direct messages to it are *private*: other readers get a placeholder instead of the text.
 - A device without the code sends `claim` with a new code, and gets four *digits* to show to the teacher.
-- With `admit`, the teacher lets every unopposed claimant use the name. The earlier owner stays a *holder*: with the old
-  code, that person can take the name back.
-- With `confirm` and the digits, or with the decision `code`, the teacher gives the name to one code for good.
-- `free` removes the protection.
+
+The teacher answers with a *decision*, an `action` of the service `moderate`:
+
+- `admit` gives each name to its claimant, unless there are several, or the owner has written since the claim. The
+  earlier owner stays a *holder*: with the old code, that person can take the name back.
+- `confirm` (with the digits) and `code` give the name to one code, and no earlier holder can take it back.
+- `free` and `free_all` remove the protection.
 
 All rivals use the same few names, `CONTESTED`. The check replays the log in a model that shares no code with
 `core.chat`. It learns from the clients' records which code each request had, and which digits each claim got.
@@ -48,7 +53,8 @@ _TEACHER_WINDOW = 1
 class Rivals(SessionClient):
     """One client that acts as several people: it uses and claims the contested names, with any code or without one.
 
-    If its `source` is `TEACHER`, it answers the claims instead, frees the names and changes their codes.
+    If its `source` is `TEACHER`, it uses the names too, but makes the teacher's decisions instead of protecting and
+    claiming them.
     """
 
     def __init__(self, cluster: Cluster, name: str, source: str, latest_by_name: dict[str, Operation]) -> None:
@@ -67,6 +73,7 @@ class Rivals(SessionClient):
                 self._latest_by_name[operation.data["user"]] = operation
         user = choice(CONTESTED)
         random_code = {NAME_CODE: choice(CODES)}
+        # The code of the latest `protect` or `claim` may be the owner's. Prefer it, so that many requests succeed.
         latest = self._latest_by_name.get(user)
         likely_code = {NAME_CODE: latest.data[NAME_CODE]} if latest else {}
         optional_code: dict[str, Any] = choice([random_code, random_code, likely_code, likely_code, likely_code, {}])
@@ -127,9 +134,9 @@ class _Holder(msgspec.Struct):
 
     code_hash: str
     mail: set[int] = set()
-    """The private messages that this person may read."""
+    """The log indexes of the private messages that this person may read."""
     senders: set[str] = set()
-    """The users who have written to the name while this person had it."""
+    """The users who have written to the name while this person was a holder. They need no further warning."""
 
 
 class _Claim(msgspec.Struct):
@@ -178,14 +185,14 @@ class _ContestedName:
         return self.owner == code_hash
 
     def admit(self, time: float) -> None:
-        """Admit the claimant, if there is exactly one, who is not a holder yet, and the owner has not written since."""
+        """Make the only claimant the owner, unless that is a holder already, or the name was used since the claim."""
         match list(self.open_claims(time).items()):
             case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.holder_hashes():
                 self.holders.append(_Holder(code_hash))
                 self.claims = {}
 
     def confirm(self, code_hash: str) -> None:
-        """Make this code the only holder, with the private messages of the first holder."""
+        """Make this code the only holder. It gets the private messages of the owner from before any `admit`."""
         mail = self.holders[0].mail if self.holders else set()
         self.holders = [_Holder(code_hash, mail)]
         self.claims = {}
@@ -206,6 +213,7 @@ class _ChatWithNames(ChatModel):
         self._operations_by_text = {
             operation.data["message"]: operation for operation in operations if "message" in operation.data
         }
+        # The digits of each claim, by its log index. The model does not compute them, but takes them from the replies.
         self._digits = {
             operation.answer["index"]: operation.answer["digits"]
             for operation in operations
@@ -268,9 +276,11 @@ class _ChatWithNames(ChatModel):
                 name.free()
 
     def _deliver(self, index: int, command: Command) -> str:
-        """Give a direct message to every holder of the receiver's name. Return why it was not allowed, or an empty
-        string: a sender who asked for a warning must be refused if the owner is only admitted, and new to this
-        sender."""
+        """Give a direct message to every holder of the receiver's name. Return why it was not allowed, or "".
+
+        An owner who was admitted but not confirmed may be an impostor. So a sender's first message to that owner must
+        be refused, as a warning, if the request has `warn`.
+        """
         holders = self._names[command.target].holders
         is_owner_only_admitted = len(holders) > 1
         is_new_to_sender = is_owner_only_admitted and command.user not in {command.target, *holders[-1].senders}
@@ -283,7 +293,7 @@ class _ChatWithNames(ChatModel):
         return ""
 
     def explains(self, index: int, operation: Operation) -> bool:
-        """Whether the reply to an operation is right, if it names the log index that was executed last."""
+        """Whether an operation's reply is right. The reply names the log index `index`, at which the model is now."""
         has_succeeded = operation.code == "ok"
         is_write = operation.service != "history"
         if is_write:  # it succeeds exactly if its entry had an effect

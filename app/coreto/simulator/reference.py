@@ -37,7 +37,7 @@ class Reference:
 
     def crash(self, *, forgets: bool) -> None:
         """Stop immediately. If `forgets` is true, also erase the disk."""
-        # At the time -inf no server has expired yet, so this lists all that have ever registered.
+        # At the time -inf no server has expired yet, so this lists all that were heard since the reference started.
         remembered_servers = (
             self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
         )

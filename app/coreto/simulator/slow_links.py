@@ -7,7 +7,7 @@ This is the invariant L4 of docs/design/replication.md, and the last phase of a 
 3. The links become slow, and the voter returns.
 
 Whoever wins the election, the missing entries must now cross a slow link before anything can commit. The time limit
-leaves little room for sending them more than once.
+(`_time_limit`) catches servers that keep sending them again.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from coreto.wire.envelope import write_request
 BACKLOG_SECONDS = 5.0
 """The log grows by as many bytes as a slow link carries in this time."""
 MESSAGE_BYTES = 1000
-"""The size of each chat message among them."""
+"""The size of each chat message with which the log grows."""
 BATCH_SIZES = (1, 10, 100)
 """How many of these messages may reach the coordinator together."""
 HIGHEST_RANK_LAGS = 0.5
 """Probability that the voter with the highest rank is chosen to fall behind. As the candidate, it must then fetch the
 entries before it can coordinate (replication.md P4)."""
 ELECTION_SECONDS = 6.0
-"""Maximum seconds for an election, even if late answers have made the servers lengthen their timeouts."""
+"""Maximum seconds for an election, even if late answers have made the servers lengthen their timeouts (E7)."""
 STEP_SECONDS = 0.05
 """Seconds between two looks at the cluster."""
 

@@ -47,7 +47,7 @@ def activate(lang: str) -> None:
 
 
 def activate_unless_chosen(lang: str) -> None:
-    """Like `activate`, unless the program has called that already. So importing the client library keeps its choice."""
+    """Like `activate`, unless the program has chosen a language. The client library calls this as it is imported."""
     if _active is _DEFAULT:
         activate(lang)
 

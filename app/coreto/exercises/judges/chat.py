@@ -31,7 +31,7 @@ class _Line(NamedTuple):
 
 
 class ChatJudge(Judge):
-    """Each client posts one text. Until it gets its ✓, it repeats the request four times a second, to another node."""
+    """Each client posts one text. Until the ✓, it repeats the request four times a second, at each node in turn."""
 
     report_forms = ({"confirmed": str}, {"chat": list})
     takes_texts = True

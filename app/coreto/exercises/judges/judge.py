@@ -3,7 +3,7 @@
 A judge sees what a user of the system could see: requests, crashes, and the results that nodes pass to `Node.report`.
 It never reads a node's messages or variables, so any correct algorithm passes. It checks two things:
 
-- Safety: `on_report` calls `violation` as soon as a report must never happen.
+- Safety: `on_report` calls `violation` as soon as a node reports something that must never happen.
 - Liveness: `unmet_goal` says what the nodes have not achieved yet, such as agreeing on a coordinator. This *goal* must
   be met soon after the last fault.
 
@@ -52,7 +52,7 @@ class Judge:
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Draw the nodes that crash for good. The others must be able to reach the goal, so by default they are few."""
+        """Draw the nodes that crash for good: by default a minority, so that the others can still reach the goal."""
         return random.sample(nodes, random.randint(0, (len(nodes) - 1) // 2))
 
     def can_do_without(self, nodes: set[int]) -> bool:

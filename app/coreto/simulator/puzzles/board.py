@@ -48,7 +48,7 @@ class MessageInFlight(msgspec.Struct, frozen=True):
     """A message on its way."""
 
     number: int
-    """Counts all messages of the game."""
+    """Its number among all messages that have waited for the player in this game."""
     slot: int
     """The lowest number that no other waiting message had. It chooses the message's key on the keyboard."""
     selector: str
@@ -90,7 +90,7 @@ class Harm(msgspec.Struct, frozen=True):
 
     twice       the server shows the message twice
     gone        the message had its ✓, but the server coordinates without it
-    histories   the server `other` shows the message where this one shows another, or lacks it
+    histories   the server `other` shows the message, but this one lacks it or shows another in its place
     halted      the server lacks the confirmed message, and `other` has halted rather than delete it
     """
 

@@ -58,7 +58,7 @@ def outlook(stage: PuzzleStage, states: Sequence[ServerState], *, best_log_wins:
 
         safe       every possible winner of an election has all messages
         erased     the messages are gone, but none had a ✓, so no promise was broken
-        outdated   a coordinator lacks a message with a ✓, but it belongs to an earlier epoch
+        outdated   a coordinator lacks a message with a ✓, but a later epoch has replaced that coordinator
 
     `best_log_wins` says that the removed rule affects neither elections nor disks. Only then is "safe" certain.
     """

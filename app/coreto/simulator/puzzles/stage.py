@@ -259,7 +259,7 @@ class PuzzleStage(Stage):
         ]
 
     def flow(self) -> None:
-        """Deliver everything, also the messages that would wait for the player. `run` uses this to set up the stage."""
+        """Deliver everything, also the messages that would wait for the player. Only the setup does so, in `run`."""
         self.run_routine()
         while self.waiting_messages:
             self.waiting_messages.pop(0).arrive()
