@@ -4,6 +4,8 @@ import pytest
 
 from coreto.cli.launch import roles, server_name
 from coreto.launcher.data.folder import DataFolder
+from coreto.store.server import BootstrapRecord, ServerStore, opened
+from coreto.wire.log import Config, Voter
 from tests.support.ports import free_base_port
 
 
@@ -23,10 +25,40 @@ def start(tmp_path, monkeypatch, call):
     return start
 
 
+def join(name, folder):
+    with opened(folder) as store:
+        store.store_bootstrap_record(BootstrapRecord(name, "replica", "cluster", Config((Voter("replica", name),)), 1))
+
+
 def test_server_keeps_its_name_and_its_folder_in_another_network(start):
     at_home = start("MacBook-de-Ana.local")
     assert at_home[0] == "MacBook-de-Ana.local"
+    join(*at_home)
     assert start("wifi-0-23.campus.example") == at_home
+
+
+@pytest.mark.parametrize("has_database", [False, True])
+def test_clone_of_an_image_whose_server_has_joined_nothing_has_its_own_name(start, has_database):
+    _name, folder = start("image")
+    assert (folder.parent / server_name.NAME_FILE).read_text() == "image"  # as 0.8.0 leaves it
+    if has_database:
+        ServerStore(folder).close()
+    clone = start("lab-02")
+    assert clone[0] == "lab-02"
+    join(*clone)
+    assert start("renamed") == clone
+
+
+def test_clone_of_a_server_that_has_joined_says_where_its_name_comes_from(start, monkeypatch):
+    said = []
+    monkeypatch.setattr(roles, "say", said.append)
+    join(*start("image"))
+    start("image")
+    assert said == []
+    start("lab-02")
+    (notice,) = said
+    assert "keeps the name image" in notice
+    assert server_name.NAME_FILE in notice
 
 
 def test_machines_that_share_a_home_keep_separate_servers(start, monkeypatch):

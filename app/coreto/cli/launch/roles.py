@@ -35,7 +35,12 @@ from coreto.cli.launch.role_options import (
     unreachable_error,
 )
 from coreto.cli.launch.role_program import run_as_child, run_role
-from coreto.cli.launch.server_name import default_server_name, name_of_this_machine, refuse_taken_name
+from coreto.cli.launch.server_name import (
+    default_server_name,
+    name_of_this_machine,
+    refuse_taken_name,
+    saved_name_notice,
+)
 from coreto.cli.operate.find_cluster import first_machine_host, runs_broker
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
@@ -163,6 +168,8 @@ def _run_view(options: RoleOptions) -> int:
 
 def _run_server(options: RoleOptions) -> int:
     name = options.name or ("" if options.data else default_server_name())
+    if name and not options.name and (notice := saved_name_notice(name)):
+        say(notice)
     folder = Path(options.data) if options.data else server_folder(name)
     key = role_key(options, folder)
     # Check the addresses before the folder is touched. The rank is not known yet, and 0 stands for none.

@@ -1,7 +1,8 @@
 """Chooses the name of a server, and checks that it is free.
 
-Without --name, it is the host name at the first start. A Mac takes its host name from each network, and a server under
-a new name would start empty beside its old data. So the name is saved, unless several machines may share the folder.
+Without --name, it is the host name. A Mac takes its host name from each network, and a server under a new name would
+start empty beside its old data. So the name is saved, unless several machines may share the folder. The saved name
+counts only once its server has joined a cluster, or every clone of an image on which Coreto was tried would have it.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import socket
 from contextlib import suppress
 
-from coreto.cli.launch.role_options import default_folder
+from coreto.cli.launch.role_options import default_folder, server_folder
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.client.directory import SERVER_TIMEOUT_MS, listening
 from coreto.client.errors import ClientError
@@ -17,7 +18,9 @@ from coreto.client.reference_list import ask_each, ask_list
 from coreto.net.sockets import end_context, make_context
 from coreto.net.system_blocks import system_name
 from coreto.prompt.names.saved_codes import is_on_own_disk
+from coreto.store.database import StoreError
 from coreto.store.files import make_folder, write_whole
+from coreto.store.server import read_bootstrap_record
 from coreto.texts import SENTENCES, _
 from coreto.texts.user_text import UnreadableError, read_file
 from coreto.wire.limits import NAME_CHARACTERS
@@ -29,17 +32,37 @@ NAME_BYTES_MAX = 1000
 
 
 def default_server_name() -> str:
-    """Return the saved name, or else save and return the host name."""
+    """Return the saved name if its server has data, or else save and return the host name."""
     file = default_folder(NAME_FILE)
     if not (system_name() == "windows" or is_on_own_disk(file.parent)):  # Windows has a local folder for it
         return name_of_this_machine()
     with suppress(OSError, UnreadableError, RefusalError):
-        return clean_name(read_file(file, NAME_BYTES_MAX).strip())
+        if _has_joined(saved_name := clean_name(read_file(file, NAME_BYTES_MAX).strip())):
+            return saved_name
     name = name_of_this_machine()
     with suppress(OSError):  # the server reports a folder that it cannot use
         make_folder(file.parent)
         write_whole(file, name.encode())
     return name
+
+
+def _has_joined(name: str) -> bool:
+    try:
+        return read_bootstrap_record(server_folder(name)) is not None
+    except (StoreError, OSError):  # damaged or in use; the start explains that
+        return True
+
+
+def saved_name_notice(name: str) -> str:
+    """Say where a default name comes from, unless it is the host name."""
+    host = socket.gethostname()
+    if name in (host, host.partition(".")[0]):
+        return ""
+    return _(
+        "This server keeps the name {name}, from {file}. If this machine is a clone, choose its own with --name.",
+        name=name,
+        file=default_folder(NAME_FILE),
+    )
 
 
 def name_of_this_machine() -> str:
