@@ -46,11 +46,13 @@ SENTENCES = {
     "older_copy": N_(
         "This folder is an older copy: according to another server, this server had already reached epoch {epoch} "
         "and stored {count} entries. Put the newer folder back. If it is lost, and the cluster works without this "
-        "server, wipe this copy with `coreto reset NAME --data FOLDER`."
+        "server, wipe this copy with `coreto reset NAME --data FOLDER`. "
+        "If the cluster has stopped, wipe nothing, and see /status."
     ),
     "older_life": N_(
         "This folder is an older copy: the server has run with newer files since. Put the newer folder back. If it is "
-        "lost, and the cluster works without this server, wipe this copy with `coreto reset NAME --data FOLDER`."
+        "lost, and the cluster works without this server, wipe this copy with `coreto reset NAME --data FOLDER`. "
+        "If the cluster has stopped, wipe nothing, and see /status."
     ),
     "committed_truncated": N_(
         "A message from another server would remove entry {index} from the log, but all entries up to {commit} are "
@@ -221,7 +223,7 @@ SENTENCES = {
         "the file {path} was moved or removed while in use; put it back, or start the server again without --genesis: "
         "it then joins as a new server and copies everything from the others"
     ),
-    "disk_full": N_("the disk is full, and {path} could not be written; free some space before you start Coreto again"),
+    "disk_full": N_("the disk is full, and {path} could not be written"),
     "disk_failed": N_(
         "the disk failed at {path} ({problem}); check the disk, and restart the machine before you start Coreto again"
     ),

@@ -94,6 +94,22 @@ def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
     assert "have their data" in health.problems[0]
 
 
+@pytest.mark.parametrize("reason", ["older_copy", "older_life"])
+def test_older_copies_lead_to_recover_only_if_the_rest_is_no_majority(reason):
+    def verdict(seen, *names):
+        halted = {
+            name: Halted(role="server", name=name, reason=reason, fields={"epoch": 2, "count": 9}) for name in names
+        }
+        return status_of(state_of(seen, stops=halted)).verdict
+
+    stopped, working = verdict(observed(["s1"], no_quorum=True), "s2", "s3"), verdict(observed(["s2", "s3"]), "s1")
+    assert "missing on s2, s3" in stopped
+    assert "`coreto recover --new-cluster --data FOLDER` on the machine of s1" in stopped
+    assert "coreto reset" not in stopped
+    assert "coreto reset" in working
+    assert "coreto recover" not in working
+
+
 def test_stopped_learner_keeps_the_spelling_of_its_name():
     stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
     assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has stopped by itself: the disk is full."

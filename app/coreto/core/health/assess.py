@@ -21,6 +21,7 @@ from coreto.core.health.links import Links
 from coreto.core.health.observations import BrokerPath, Copy, Observations, Processes, ProcessState, ServerStatus
 from coreto.core.health.state import ClusterState, Service, Voter, VoterState
 from coreto.core.settings import DEFAULTS
+from coreto.journal.events import Halted
 
 HEARD_SECONDS = 3.5 * DEFAULTS.heartbeat
 """A voter that has answered the coordinator within this time is in contact with it."""
@@ -31,6 +32,8 @@ UNLISTED_SECONDS = DEFAULTS.reference_expiry + DEFAULTS.reference_heartbeat
 SLOW_DISK_SECONDS = DEFAULTS.quorum_timeout
 """A disk counts as slow if each write takes this long. The server answers nobody during a write, so it then loses its
 contact with the others."""
+OLDER_COPY_REASONS = ("older_copy", "older_life")
+"""Why a server halts whose folder has returned to an earlier state, as a frozen disk does at each boot."""
 _NO_REPORT = Processes(0.0, {})
 
 
@@ -73,7 +76,7 @@ class _Assessment:
         alive = [name for name, voter in voters.items() if voter.state == "alive"]
         without_proxy = [name for name in alive if self._lacks_proxy(name)]
         unlisted = [name for name in alive if self._lacks_reference(name)]
-        witness = self._witness_of_lost_data() if service == "lost_data" else None
+        lost_disks, survivor = self._lost_data() if service == "lost_data" else ((), "")
         is_current = service in ("working", "external")
         return ClusterState(
             service=service,
@@ -89,8 +92,8 @@ class _Assessment:
             listed=listed,
             cut_from_proxy=tuple(without_proxy) if has_proxy is not False and not self._was_restarted("proxy") else (),
             cut_from_reference=tuple(unlisted) if has_reference else (),
-            lost_disks=witness.lost_disks if witness else (),
-            survivor=witness.name if witness and witness.has_lost_majority else "",
+            lost_disks=lost_disks,
+            survivor=survivor,
             false_announcement=source.false_announcement if is_current else "",
             is_closed=source.is_closed if is_current else None,
             has_name_requests=source.has_name_requests,
@@ -194,7 +197,7 @@ class _Assessment:
             return "external"
         if self._coordinator is not None:
             return "working"
-        if self._witness_of_lost_data() is not None:
+        if self._lost_data()[0]:
             return "lost_data"
         if not any(map(self._may_lead, self._voter_names)):
             return "no_quorum"
@@ -248,6 +251,24 @@ class _Assessment:
         names_with_data = {name for name, status in self._statuses.items() if status.role != "learner"}
         count = sum(name in names_with_data or self._was_restarted(name) for name in self._voter_names)
         return self._observations.reaches_server_ports and 2 * count > len(self._voter_names)
+
+    def _lost_data(self) -> tuple[tuple[str, ...], str]:
+        """Return the voters that came back without their data, if the rest is no majority, and a server with a log.
+
+        A blank server runs, and the others know it. One with an older copy stops, and only the supervisor knows why.
+        """
+        if (witness := self._witness_of_lost_data()) is not None:
+            return witness.lost_disks, witness.name if witness.has_lost_majority else ""
+        source = self._source or ServerStatus()
+        outdated = [name for name in self._voter_names if self._has_older_copy(name)]
+        names = tuple(name for name in self._voter_names if name in outdated or name in source.lost_disks)
+        if not outdated or 2 * len(names) < len(self._voter_names):
+            return (), ""
+        return names, source.name if source.last else ""
+
+    def _has_older_copy(self, name: str) -> bool:
+        stop = self._report.stops.get(name)
+        return name not in self._statuses and isinstance(stop, Halted) and stop.reason in OLDER_COPY_REASONS
 
     def _witness_of_lost_data(self) -> ServerStatus | None:
         """Return a server that knows that at least half of the voters have lost their data, or None. Prefer the one

@@ -22,7 +22,7 @@ Service = Literal["working", "electing", "no_quorum", "lost_data", "silent", "ex
 | `working` | a majority has confirmed a coordinator during this check |
 | `electing` | nobody hears a coordinator, but the voters still reach a majority |
 | `no_quorum` | too many voters are stopped, or those that answer refuse writes |
-| `lost_data` | too many voters have come back without their data |
+| `lost_data` | too many voters have come back without their data, or with an older copy |
 | `silent` | no server answers |
 | `external` | the servers are not Coreto's, and report no voters |
 | `unknown` | none of these, for example a coordinator that no majority confirms in time |

@@ -218,6 +218,8 @@ def _state_of(name: str, voter: Voter) -> str:
 
 def _trouble_of(name: str, cluster: ClusterState) -> str:
     """Describe a program's problem, if there is more to say than its state."""
+    if name in cluster.lost_disks and name in cluster.stops:  # its own advice is to wipe it, which is wrong here
+        return ""
     voter = cluster.voters.get(name)
     if (stop := stop_text(cluster, name)) or voter is None:
         return stop

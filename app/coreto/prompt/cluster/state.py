@@ -255,6 +255,10 @@ def _describe_lost_data(state: ClusterState) -> str:
         N_("no quorum: {names} came back without their data"),
         names=", ".join(state.lost_disks),
     )
+    if any(name in state.stops for name in state.lost_disks):
+        cause = _(
+            "no quorum: the newest data is missing on {names}, as on a frozen disk", names=", ".join(state.lost_disks)
+        )
     if not state.survivor:
         return _("{cause}, and there is no coordinator to copy it from", cause=cause)
     return _(
