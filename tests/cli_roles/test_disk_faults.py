@@ -161,7 +161,7 @@ def test_server_stopped_by_a_full_disk_can_be_restarted_after_space_was_freed(sm
     first = live(folder / "s1")
     acknowledged = first.write_until_it_ends()
     assert 0 < acknowledged < WRITES_MAX
-    assert_halted(first, "disk is full", "free some space")
+    assert_halted(first, "disk is full", "could not be written")
     grow()
     assert live(folder / "s1").last_seq() >= acknowledged
 

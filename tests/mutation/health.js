@@ -95,6 +95,9 @@ same(model.partitionOf(s3Alone), [
   { names: ["s3"], voterCount: 1, isMajority: false },
 ]);
 
+const firewalled = { sides: [["s1", "s3"], ["s2"]], voters: {}, rejoining: [], silent_majority: [] };
+same(model.partitionOf(cluster(3, { measured: firewalled, isCheckCurrent: true })), []);
+
 // A check of a live cluster decides, until an event makes it old.
 const measured = {
   writes: "refused",

@@ -329,8 +329,8 @@ class FillDisk(RoleFault, frozen=True, tag="fill_disk"):
     second_example = "/fill-disk s2"
     aliases = "encher-disco"
     injected_reply = N_(
-        "The next write to the disk of {name} will fail, as if the disk were full. The server then stops, and asks "
-        "for space; /restart {name} is enough to cure it."
+        "The next write to the disk of {name} will fail, as if the disk were full. The server then stops; "
+        "/restart {name} cures it."
     )
     start_sentence = N_("injected fault: the disk of {target} is full")
     active_description = N_("its next write will fail, as if the disk were full")

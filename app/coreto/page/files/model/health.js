@@ -44,18 +44,26 @@ export function quorum(state) {
 /** Whether a running server is kept from every majority. @param {State} state @param {string} name */
 export const isCutOff = (state, name) => summaryOf(state).cutOff.includes(name);
 
-/** Whether a server that is cut from the coordinator still reaches its side. @param {State} state @param {string[][]} sides */
-function isBridged(state, [first, ...others]) {
-  const followers = votersOf(state).filter((name) => first.includes(name));
-  const cutNames = others.flat().filter((name) => isCut(state, name, state.coordinator));
-  return cutNames.some((name) => followers.some((follower) => !isCut(state, name, follower)));
+/**
+ * Whether injected cuts part the sides. A check only finds that a server lacks contact with the coordinator; behind a
+ * firewall, it may still reach any other. A learner joins no two sides.
+ * @param {State} state
+ * @param {string[][]} sides
+ */
+function areParted(state, sides) {
+  const votersIn = (/** @type {string[]} */ names) => names.filter((name) => votersOf(state).includes(name));
+  return sides.every((side) => {
+    const others = votersIn(sides.flat()).filter((name) => !side.includes(name));
+    const members = votersIn(side).length ? votersIn(side) : side;
+    return members.every((name) => others.every((other) => isCut(state, name, other)));
+  });
 }
 
-/** The sides of a partition, each with the number of its voters; empty without a partition. @param {State} state */
+/** The sides of a partition, each with the number of its voters; empty without an injected one. @param {State} state */
 export function partitionOf(state) {
   const { sides, writes } = summaryOf(state);
   const voters = votersOf(state);
-  return (sides.length > 1 && !isBridged(state, sides) ? sides : []).map((names, place) => {
+  return (sides.length > 1 && areParted(state, sides) ? sides : []).map((names, place) => {
     const voterCount = names.filter((name) => voters.includes(name)).length;
     return { names, voterCount, isMajority: !place && writes !== "refused" && voterCount >= majorityOf(voters.length) };
   });

@@ -12,7 +12,7 @@ import { panels } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { summarySentence } from "../frame/status.js";
 import { faultsInForce, servers } from "../model/cluster.js";
-import { summaryOf } from "../model/health.js";
+import { partitionOf } from "../model/health.js";
 import { hasSeveralMachines } from "../model/machines.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
@@ -70,7 +70,7 @@ function Lines({ plan, cut }) {
   const cuts = faultsInForce(state).filter(({ fault }) => fault === "cut").map(({ source, target }) => [source, target].sort());
   const traffic = linesOf(state, stageChoices.hasPlumbing).filter(({ ends }) => !cuts.some((pair) => pair.join() === ends.join()));
   const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
-  const islands = state.source.hasParts ? summaryOf(state).sides : [];
+  const islands = state.source.hasParts ? partitionOf(state).map(({ names }) => names) : [];
   const roofs = boxesOf(servers(state).filter(wearsRoof).map(({ name }) => name)).map((box) => ({ ...box, y: box.y - ROOF_REM }));
   const hosts = boxesOf(hasHosts() ? servers(state).map(({ name }) => name) : []).map((box) => ({ ...box, y: box.y + HOST_REM }));
   const taken = [...plan.boxes.values(), ...roofs, ...hosts];

@@ -15,8 +15,7 @@ const en = {
   },
   /** @param {string} names */
   awaited: (names) =>
-    `Waiting for ${names}: nobody can write until a majority of the voters runs. Start “coreto server” on their ` +
-    "machines. If too many are lost for good, quit and run “coreto recover --new-cluster”.",
+    `Waiting for ${names}: nobody can write until a majority of the voters runs. Start their servers again.`,
 };
 
 /** @type {typeof en} */
@@ -32,8 +31,7 @@ const pt = {
     macos: "Neste Mac, confira o firewall e a permissão de Rede Local do terminal: rode “coreto doctor”.",
   },
   awaited: (names) =>
-    `Esperando ${names}: ninguém consegue escrever até a maioria dos votantes estar rodando. Inicie “coreto server” ` +
-    "nas máquinas deles. Se a maioria se perdeu de vez, saia e rode “coreto recover --new-cluster”.",
+    `Esperando ${names}: ninguém consegue escrever até a maioria dos votantes estar rodando. Inicie de novo os servidores deles.`,
 };
 
 export const roomTexts = section({ en, pt });
