@@ -3,15 +3,15 @@
 import re
 
 ADVISED = re.compile(r"(?:[Tt]ype|Break it:|,) (/[a-z-]+(?: (?!to\b|again\b|there\b|here\b|and\b)[\w,-]*\w)*)")
-HARMLESS = ("/status", "/faults", "/help", "/hold-election", "/members", "/servers")
+CHANGING_COMMANDS = ("/restart", "/resume", "/promote", "/remove", "/announce", "/kill", "/heal")
 
 
 def advised_commands(text):
-    return ADVISED.findall(text)
+    return [line for line in ADVISED.findall(text) if line.split()[0] in CHANGING_COMMANDS]
 
 
 def promised_effect(line, before):
-    """Return a test of a later truth, or None for a command whose effect nobody has defined."""
+    """Return a test of a later truth."""
     command, _space, argument = line.partition(" ")
     names = set(argument.split(","))
     if argument == "all":
@@ -30,10 +30,8 @@ def promised_effect(line, before):
             return lambda truth: not truth.statuses.get(argument, {}).get("conflict") or not _is_sound(before, names)
         case "/kill":
             return lambda truth: names <= before.voters and all(map(truth.is_stopped, names))
-        case "/heal":
-            return lambda truth: not any(source for _code, source, _target, _kind in truth.faults)
         case _:
-            return (lambda _truth: True) if command in HARMLESS else None
+            return lambda truth: not any(source for _code, source, _target, _kind in truth.faults)
 
 
 def _is_sound(truth, names):

@@ -222,9 +222,8 @@ class Machine:
         running = {name for name, state in programs.items() if state == "running"}
         servers = [name for name in running if re.fullmatch(r"s\d", name)]
         requests = {name: (f"tcp://127.0.0.1:{FIRST_SERVER_PORT + int(name[1])}", "status") for name in servers}
-        asked_at = time.time()
         replies = ask_all(self._context, requests, ANSWER_SECONDS)
-        statuses = {name: status | {"probe_time": asked_at} for name, status in replies.items() if "epoch" in status}
+        statuses = {name: status for name, status in replies.items() if "epoch" in status}
         self._voters = voters_of(statuses, self._voters)
         reachable = frozenset(statuses.keys() | (running - set(servers)))
         return Truth(statuses, self._voters, reachable, programs, injected_faults(report), **changes)

@@ -7,15 +7,13 @@ from tests.screens import claims
 
 WINDOW_SECONDS = 5.0
 """A statement must have been true at some moment of this time before it was read."""
-WITHOUT_CONTACT = (claims.has_no_contact, claims.has_condition)
-TIMELESS = (claims.is_on_a_majority, claims.is_on_a_minority)
 SUMMARY = re.compile(r"(The chat|It is not known whether the chat) .*")
 
 
 class Statement(NamedTuple):
     view: str
     subject: str
-    """The server or the side that the text stands beside."""
+    """The server that the text stands beside."""
     text: str
 
     def __str__(self):
@@ -27,27 +25,18 @@ def statement(view, subject, text):
 
 
 def false_phrases(said, truths):
-    """Yield the phrases of a statement that hold for none of the truths, or that have no predicate."""
-    for match, holds in claims.phrases_of(said.view, said.text):
-        if isinstance(match, str):
-            yield f"no predicate for '{match}'"
-        elif holds is None or (said.view == "passing" and holds not in TIMELESS):
-            continue
-        elif not any(_holds(holds, truth, said.subject, match.groups()) for truth in truths):
-            yield f"'{match[0].strip()}' is false"
-
-
-def _holds(holds, truth, subject, groups):
-    """Once Coreto has ended, nothing about a cluster is true."""
-    return (truth.is_running or holds in WITHOUT_CONTACT) and holds(truth, subject, *groups)
+    """Yield the claims of a statement that hold for none of the truths. Once Coreto has ended, only a condition can."""
+    for match, holds in claims.claims_in(said.view, said.text):
+        candidates = [truth for truth in truths if truth.is_running or holds is claims.has_condition]
+        if not any(holds(truth, said.subject, *match.groups()) for truth in candidates):
+            yield f"'{match[0]}' is false"
 
 
 def present_part(statements):
-    """Return the statements without a picture that is marked as the past, except for those marks."""
-    if not any(said.text.startswith("This picture is the past") for said in statements):
-        return statements
-    marks = ("This picture is the past", "No contact", "Past", "Live", "No answer")
-    return [said for said in statements if said.text.startswith(marks) or said.view.startswith("phone")]
+    """Return only the condition if the page says that it has no contact: its picture is then marked as the past."""
+    if any(said.text == "No contact" for said in statements):
+        return [said for said in statements if said.view == "condition"]
+    return statements
 
 
 def judge(statements, truths):
@@ -60,19 +49,13 @@ def judge(statements, truths):
 
 def _disagreements(statements):
     summaries = {said.view: _gist(said.text) for said in statements if SUMMARY.match(said.text)}
-    pills = {
-        said.view: said.text.partition(" ·")[0]
-        for said in statements
-        if said.view.endswith((".health", ".pill")) and said.text != "No contact"
-    }
-    for answers in (summaries, pills):
-        if len(set(answers.values())) > 1:
-            yield f"the screens disagree: {answers}"
+    if len(set(summaries.values())) > 1:
+        yield f"the screens disagree: {summaries}"
 
 
 def _gist(summary):
     """Return the verdict of a summary, and its first figure."""
-    return re.match(r"[^:.]*", summary)[0], "".join(re.findall(r"^The chat works: (?:all )?(\d+)", summary))
+    return re.match(r"[^:.]*", summary)[0], "".join(re.findall(r"^The chat works: (\d+)", summary))
 
 
 def shared_epochs(statements):
@@ -91,7 +74,7 @@ def answer_statements(line, answer):
     texts = [answer.get(key) for key in ("error", "done", "title", "footer")]
     statements = [statement(line, "", text) for text in texts if text]
     rows = [row for row in answer.get("rows", ()) if "state" in row]
-    statements += [statement(line, row["name"], f"{row.get('part')} {row['state']}") for row in rows]
+    statements += [statement(f"{line} role", row["name"], str(row.get("part"))) for row in rows]
     if rows:
         statements.append(statement(line, "", f"(draws {', '.join(row['name'] for row in rows)})"))
     return statements

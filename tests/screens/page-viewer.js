@@ -1,6 +1,5 @@
-// Runs the page and the phone's page without a browser: the scripts that Coreto serves, on a DOM without layout.
-// Argument: the page's address with its key. For each line of input, it prints what `read-page.js` reads, and the
-// sentences about the latest message that have passed on the Overview since the previous line.
+// Runs the page without a browser: the scripts that Coreto serves, on a DOM without layout.
+// Argument: the page's address with its key. For each line of input, it prints what `read-page.js` reads.
 
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -11,7 +10,6 @@ import { parseHTML } from "linkedom";
 const address = new URL(process.argv[2]);
 const reader = readFileSync(new URL("read-page.js", import.meta.url), "utf-8");
 const WIDTH = 2400;
-const TIMELINE_WIDTH = 1e6; // so that every label fits
 const nothing = () => {};
 
 function storage() {
@@ -28,9 +26,7 @@ async function open(script, onFrame) {
   const { document, Element, HTMLElement } = parseHTML("<html><head></head><body></body></html>");
   const size = (get) => ({ get, configurable: true });
   Object.defineProperties(Element.prototype, {
-    clientWidth: size(function () {
-      return this.matches(".track") ? TIMELINE_WIDTH : WIDTH;
-    }),
+    clientWidth: size(() => WIDTH),
     clientHeight: size(() => WIDTH / 2),
   });
   Object.assign(Element.prototype, { animate: () => ({}), scrollIntoView: nothing, scrollTo: nothing });
@@ -60,22 +56,10 @@ async function open(script, onFrame) {
   return tab;
 }
 
-const passing = new Set();
-const [page, phone] = await Promise.all([
-  open("main.js", (draw) =>
-    setTimeout(() => {
-      draw();
-      passing.add(page.document.querySelector(".outcome")?.textContent);
-    }, 100),
-  ),
-  open("phone.js", (draw) => setTimeout(draw, 50)),
-]);
+const page = await open("main.js", (draw) => setTimeout(draw, 100));
 
 const requests = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 while (!(await requests.next()).done) {
-  const rows = [...(await runInContext(reader, page)()), ...(await runInContext(reader, phone)())];
-  const passed = [...passing].filter(Boolean).map((text) => ["passing", "", text]);
-  passing.clear();
-  console.log(JSON.stringify([...rows, ...passed]));
+  console.log(JSON.stringify(await runInContext(reader, page)()));
 }
 process.exit();

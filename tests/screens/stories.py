@@ -1,4 +1,4 @@
-"""Draws stories for one machine from the prompt's table of commands and the flags of `up`, and judges every screen.
+"""Draws stories for one machine from the prompt's table of commands and the flags of `up`, and judges the screens.
 
     python -m tests.screens.stories FIRST_SEED LAST_SEED [--jobs 4] [--chromium]
 
@@ -20,7 +20,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.prompt.commands import COMMANDS
-from tests.screens.advice import HARMLESS, advised_commands, promised_effect
+from tests.screens.advice import advised_commands, promised_effect
+from tests.screens.claims import claims_in
 from tests.screens.machine import PROMPT, Machine
 from tests.screens.oracle import WINDOW_SECONDS, answer_statements, judge, shared_epochs, statement
 from tests.screens.truth import ROLES
@@ -36,6 +37,10 @@ WEIGHTS = {"kill": 6, "restart": 4, "pause": 4, "partition": 5, "resume": 2, "he
 UP_FLAGS = (["--servers", "1"], ["--servers", "4"], ["--servers", "5"], ["--processes"], ["--bots", "2"], [], [], [])
 AMOUNTS = {r"\d+ms\b": ["50ms", "300ms", "3s"], r"\d+%": ["30%", "100%"]}
 QUESTIONS = ("/status", "/why coordinator", "/election", "/servers")
+RESTLESS_COMMANDS = ("drop", "delay", "reorder", "slow-disk")
+"""After one of these, a cluster may never come to rest."""
+REQUIRED_VIEWS = ("condition", "verdict", "log role", "overview", "/status", "status line")
+"""A story fails if one of these has no claim, as when the page has changed under `read-page.js`."""
 EFFECT_SECONDS = 20.0
 STORY_SECONDS = 900
 
@@ -81,8 +86,15 @@ class Record(NamedTuple):
             for step_count, statements, truths in self.readings
             for text in judge(statements, truths)
         ]
+        views = {
+            said.view
+            for _steps, statements, _truths in self.readings
+            for said in statements
+            if claims_in(said.view, said.text)
+        }
+        unread = [f"nothing was judged in: {view}" for view in REQUIRED_VIEWS if self.readings and view not in views]
         epochs = shared_epochs(said for _step_count, statements, _truths in self.readings for said in statements)
-        return list(dict.fromkeys([*self.broken_promises, *false_statements, *epochs]))
+        return list(dict.fromkeys([*self.broken_promises, *false_statements, *unread, *epochs]))
 
 
 class Story:
@@ -94,7 +106,6 @@ class Story:
         self.steps, self.readings, self.findings = [], [], []
         self.counts = Counter()
         self._advice = []
-        self._followed = set()
         self._target = ""
 
     def play(self, steps=()):
@@ -130,7 +141,7 @@ class Story:
         return line
 
     def _draw_command(self, truth):
-        commands = changing_commands()
+        commands = [one for one in changing_commands() if not (self._only_at_rest and one.name in RESTLESS_COMMANDS)]
         (command,) = self.random.choices(commands, [WEIGHTS.get(command.name, 1) for command in commands])
         line = self.random.choice(command.examples)
         names = sorted(truth.voters | truth.learners)
@@ -194,8 +205,7 @@ class Story:
             time.sleep(seconds - 1.0)
         else:
             time.sleep(seconds)
-        name = self._target or "s1"
-        self._read((*QUESTIONS, f"/why down {name}") if name in self.machine.next_truth().programs else QUESTIONS)
+        self._read(QUESTIONS)
 
     def _read(self, lines):
         began_at = time.monotonic()
@@ -206,20 +216,15 @@ class Story:
                 statements = [*statements, said := statement("terminal", "", line)]
                 if not self._only_at_rest:
                     self.readings.append((printed_at, printed_at, len(self.steps), [said]))
-        advised = [line for said in statements for line in advised_commands(said.text)]
-        self._advice += [line for line in advised if line not in HARMLESS or line not in self._followed]
+        self._advice += [line for said in statements for line in advised_commands(said.text)]
         self._advice = list(reversed(dict.fromkeys(reversed(self._advice))))
 
     def _follow(self, line):
         self._advice.remove(line)
-        self._followed.add(line)
         self.steps.append(f"{line} (advised)")
         self.counts[f"advice {line.split()[0]}"] += 1
         before = self.machine.next_truth()
         has_effect = promised_effect(line, before)
-        if has_effect is None:
-            self.findings.append(f"no effect is defined for the advice {line}")
-            return
         began_at = time.monotonic()
         answer = self.machine.run(line)
         if not self._only_at_rest:

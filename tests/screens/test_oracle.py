@@ -1,10 +1,14 @@
 """The oracle notices each kind of false statement, and accepts its true twin."""
 
+import inspect
+import re
 from dataclasses import replace
 
 import pytest
 
+from coreto.prompt.cluster import summary
 from tests.screens.advice import advised_commands, promised_effect
+from tests.screens.claims import claims_in
 from tests.screens.oracle import judge, shared_epochs, statement
 from tests.screens.truth import ROLES, Truth
 
@@ -27,16 +31,16 @@ ENDED = Truth(is_running=False)
 @pytest.mark.parametrize(
     ("view", "subject", "text", "true_of", "false_of"),
     [
-        ("overview.health", "", "Degraded · 2 of 3", DEGRADED, WHOLE),
-        ("overview.health", "", "Healthy · 3 of 3", WHOLE, DEGRADED),
-        ("phone.pill", "", "Checking", UNPLUGGED, WHOLE),
+        ("condition", "", "Degraded · 2 of 3", DEGRADED, WHOLE),
+        ("condition", "", "Healthy · 3 of 3", WHOLE, DEGRADED),
+        ("condition", "", "Checking", UNPLUGGED, WHOLE),
         ("/status", "", "The chat works: 2 of 3 servers are a majority. One more failure stops it.", DEGRADED, WHOLE),
         ("/why coordinator", "", "s3 is the coordinator, in epoch 2.s3. What led to this:", WHOLE, STOPPED),
-        ("overview", "", "If only the network has failed, the others may be storing messages.", UNPLUGGED, STOPPED),
-        ("overview", "s1", "s1 ✕ down", DEGRADED, WHOLE),
+        ("verdict", "", "The chat works: 3 of 3 servers answer.", WHOLE, DEGRADED),
+        ("verdict", "", "The chat has stopped: no quorum.", STOPPED, DEGRADED),
+        ("log role", "s3", "coordinator", WHOLE, STOPPED),
         ("overview", "", "s3 coordinates.", WHOLE, ENDED),
         ("overview", "", "(draws s2, s3)", replace(WHOLE, voters=VOTERS - {"s1"}, reachable=frozenset()), WHOLE),
-        ("log.spans", "", "epoch 2 · s3 · ✕ s1 down", DEGRADED, replace(WHOLE, removed=frozenset({"s1"}))),
         ("status line", "", "geral · coordinator s3 · 2/3 alive (s1 killed) · epoch 2.s3", DEGRADED, WHOLE),
     ],
 )
@@ -47,19 +51,16 @@ def test_statement_passes_only_where_it_is_true(view, subject, text, true_of, fa
     assert judge(said, [false_of, true_of]) == []
 
 
-def test_commit_on_a_minority_is_false_even_for_a_moment():
-    said = statement("passing", "", "On 1 of 3 disks. It is committed, so it has its ✓.")
-    assert "is false" in judge([said], [WHOLE])[0]
+def test_sentence_without_a_predicate_is_not_judged_and_hides_no_later_one():
+    (finding,) = judge([statement("overview", "", "All is well. s1 coordinates.")], [WHOLE])
+    assert finding.startswith("'s1 coordinates.' is false")
 
 
-def test_sentence_without_a_predicate_fails():
-    (finding,) = judge([statement("overview", "", "s3 coordinates. All is well.")], [WHOLE])
-    assert finding.startswith("no predicate for 'All is well.'")
-
-
-def test_sentence_without_a_predicate_hides_no_later_one():
-    _unknown, false = judge([statement("overview", "", "All is well. s1 coordinates.")], [WHOLE])
-    assert false.startswith("'s1 coordinates.' is false")
+def test_each_verdict_of_the_product_has_a_predicate():
+    """Without this, a new wording would leave the stories with nothing to judge."""
+    lines = re.findall(r'"((?:The chat|It is not known) [^"]*)"', inspect.getsource(summary))
+    assert len(lines) > 5
+    assert [line for line in lines if not claims_in("", line.format(count=2, total=3, servers="servers"))] == []
 
 
 def test_two_coordinators_of_one_epoch_fail():

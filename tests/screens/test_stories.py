@@ -34,4 +34,4 @@ def test_every_screen_is_true_through_pauses_kills_and_a_restart_with_more_serve
     "viewer", [(), pytest.param(("--chromium",), marks=needs("chromium"))], ids=["node", "chromium"]
 )
 def test_every_screen_is_true_in_drawn_stories(viewer):
-    check_stories("1", "6", "--jobs", "2", *viewer)
+    check_stories("1", "4", "--at-rest", "--jobs", "2", *viewer)

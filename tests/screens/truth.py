@@ -34,8 +34,6 @@ class Truth:
     """Whether Coreto runs on the machine of the screens."""
     is_disturbed: bool = False
     """Whether the network, a disk or the machine has a fault that is not injected."""
-    reasons: Mapping = field(default_factory=dict)
-    """The servers that have stopped by themselves and reported why, each with a word of the reason."""
     restarted: frozenset = frozenset()
     """The programs that were restarted since the previous probe, which may have missed their stop."""
     proposed_voters: tuple = ()

@@ -1,4 +1,4 @@
-"""The two ways to have the page open. `read` returns all statements of its lenses, and of the phone's page."""
+"""The two ways to have the page open. `read` returns its statements."""
 
 import json
 import subprocess
@@ -30,13 +30,12 @@ class NodeViewer:
 class BrowserViewer:
     def __init__(self, address, browser):
         self._context = browser.new_context(viewport={"width": 1280, "height": 720}, locale="en")
-        self._pages = [self._context.new_page() for _ in range(2)]
-        for page, url in zip(self._pages, (address, address.replace("/#", "/phone#")), strict=True):
-            page.goto(url)
+        self._page = self._context.new_page()
+        self._page.goto(address)
 
     def read(self):
         reader = (FOLDER / "read-page.js").read_text("utf-8").strip().removesuffix(";")
-        return [statement(*row) for page in self._pages for row in page.evaluate(reader[reader.index("async ()") :])]
+        return [statement(*row) for row in self._page.evaluate(reader[reader.index("async ()") :])]
 
     def close(self):
         self._context.close()

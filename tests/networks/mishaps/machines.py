@@ -132,7 +132,7 @@ class Machine:
     def read_page(self):
         """Return the statements of this machine's open page."""
         statements = self._viewer.read() if self._viewer else []
-        self.note(f": the page shows {''.join(said.text for said in statements if said.view == 'overview.health')}")
+        self.note(f": the page shows {''.join(said.text for said in statements if said.view == 'condition')}")
         return statements
 
     def ask_supervisor(self, ask):

@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import NamedTuple
 
-from coreto.journal.events import Halted, RoleStarted
 from tests.networks.mishaps.machines import BROKER_PORT, eventually
 from tests.networks.mishaps.model import USER, votes
 from tests.screens import truth
@@ -97,8 +96,7 @@ def _table(name, text, coordinator, servers, says_all_is_well):
 
 def read_statements(lab):
     """Return what the page and the prompt of the first machine say."""
-    suspects = sorted((lab.voters | lab.places.keys()) - lab.statuses().keys())[:2]
-    lines = ["/status", "/why coordinator", *(f"/why down {name}" for name in suspects if name in lab.voters)]
+    lines = ["/status", "/why coordinator"]
     answers = [said for line in lines for said in answer_statements(line, lab.first.type(line))]
     return [*answers, *lab.first.read_page()]
 
@@ -112,11 +110,9 @@ def _can_write(lab):
 
 def whole_truth(lab):
     first, statuses = lab.first, lab.statuses()
-    report, info, events = first.ask_supervisor(lambda control: (control.in_force(), control.info(), control.events()))
+    report, info = first.ask_supervisor(lambda control: (control.in_force(), control.info()))
     answers = first.ask_all({name: (status["address"], "status") for name, status in statuses.items()})
     reachable = {name for name, status in answers.items() if status.get("name") == name}
-    last_events = {event.name: event for event in events if isinstance(event, Halted | RoleStarted)}
-    halted = {name for name, event in last_events.items() if isinstance(event, Halted) and name not in statuses}
     programs = {role.name: role.state for role in report.roles}
     has_trouble = any(one.is_full or one.is_slow or one.leases or one.has_firewall for one in lab.members)
     return truth.Truth(
@@ -128,7 +124,6 @@ def whole_truth(lab):
         frozenset(info.get("resting", ())),
         is_stored=_can_write(lab),
         is_disturbed=has_trouble,
-        reasons=dict.fromkeys(halted, ""),
     )
 
 
@@ -183,7 +178,6 @@ def compare_screens(lab):
         truths = [whole_truth(lab)]
         statements = read_statements(lab)
         truths.append(whole_truth(lab))
-        _record(lab, judge([said for said in statements if said.view == "passing"], truths))
         lab.counts["(statements judged)"] += len(set(statements))
         false_statements[:] = judge(statements, truths)
         if any(machine.is_full for machine in lab.members):  # the probe's writes would stop further servers
