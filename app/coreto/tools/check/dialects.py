@@ -1,9 +1,12 @@
 """Finds out the dialect of a student's program: the names, status words and formats that it uses instead of the
-assignment's. `propose_dialect` writes them as a file for `wire.dialect`, which translates.
+assignment's, such as the service `entrar` for `login`.
 
-A name is recognised if it is a known synonym, or if its value is one that the checker sent.
+The check of one program uses this module in two ways. While it runs, it translates, so that a wrong name does not keep
+the other rules from being tested. At its end, `propose_dialect` writes a file for `coreto up --dialect`, with which
+Coreto's own cluster can talk to the program (see `wire.dialect`).
 
-A client sends only requests, so the checker publishes messages in several formats to find out which one it shows.
+A name is recognised if it is a known synonym, or if its value is one that the checker sent. A client's requests do not
+show which publications it can read. So the checker publishes in several formats, and looks at which one is shown.
 """
 
 from __future__ import annotations
@@ -45,6 +48,7 @@ FIELDS: dict[str, tuple[str, ...]] = {
 }
 """The fields of each service in the students' assignment, except `timestamp` and `clock`."""
 WRITES = ("publish", "message")
+"""The services that send a chat message: to a channel, and to one user."""
 STATUSES = {
     "login": ("sucesso", "erro"),
     "channel": ("sucesso", "erro"),
@@ -64,7 +68,7 @@ REPLY_DIALECTS: tuple[DialectValues, ...] = (
 )
 """Replies that a client may expect instead of those in the assignment."""
 JOINING_DIALECT: DialectValues = {"replies": {"accepted": ["channel_exists"]}}
-"""For a client that joins a channel with the request that creates it."""
+"""For a client that joins a channel with the request that creates it: an existing channel is answered with success."""
 
 _SERVICE_CONCEPTS = {
     "login": ("login", "sign up"),
@@ -82,7 +86,8 @@ _FIELD_CONCEPTS = {
     "channel": ("channel", "room"),
     "message": ("text",),
 }
-"""Concepts of `WORDS` for what other programs call Coreto's services and fields; the first match counts."""
+"""Both tables lead from one of Coreto's names to *concepts*: keys of `capture.meaning.words.WORDS`, each a pattern of
+the words that students use for one thing. The first match counts."""
 SYNONYMS = {
     "message": ("content", "text", "texto", "conteudo", "mensagem", "msg", "body"),
     "user": ("username", "usuario", "autor", "author", "sender", "nome", "name"),
@@ -104,7 +109,7 @@ def _matches_any(concepts: tuple[str, ...], word: str) -> bool:
 
 
 def outcome_of(reply: DecodedFrame) -> bool | None:
-    """Return whether a reply reports success, in whatever words; None if it does not say."""
+    """Return whether a reply reports success; None if it has no status. An unknown status word counts as success."""
     status = status_of((str(key), value) for key, value in {**reply.fields, **reply.data}.items())
     return None if status is None else status.is_success is not False
 
@@ -125,7 +130,8 @@ def _cells(row: object) -> list[object]:
 
 
 def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
-    """Return the fields of a request, each also under the names that other programs use."""
+    """Return the fields of a request, each also under the names that other programs use. A request that names no user
+    gets the user `ana`."""
     synonym_fields = {synonym: value for field, value in data.items() for synonym in _REQUEST_SYNONYMS.get(field, ())}
     return {"user": "ana", **synonym_fields, **data}
 
@@ -151,7 +157,8 @@ def coordinator_in(message: ProgramMessage) -> str:
 
 
 def coreto_service(word: str) -> str:
-    """Return Coreto's name for a program's service; return an ambiguous or unknown name unchanged."""
+    """Return Coreto's name for a program's service. An unknown name stays unchanged, and so does that of a service
+    which the assignment does not have, such as `join` or `logout`."""
     if word in READERS or says("further service", word):
         return word
     return next((service for service, concepts in _SERVICE_CONCEPTS.items() if _matches_any(concepts, word)), word)
@@ -161,7 +168,7 @@ def learn_request_names(dialect: Requests, request: DecodedFrame) -> Requests:
     """Return `dialect`, plus the service and field names in this request that differ from Coreto's."""
     service = coreto_service(request.service)
     if service in WRITES and service != request.service and len(request.data.keys() - {"timestamp", "clock"}) < 2:
-        return dialect  # such as `get_messages`
+        return dialect  # `get_messages` only sounds like a write: a real one has at least two fields of its own
     if service != request.service:
         dialect = msgspec.structs.replace(dialect, services={**dialect.services, request.service: service})
     if service not in FIELDS or _is_understood(service, request.data):
@@ -220,7 +227,11 @@ def name_keys(values: DialectValues, publication: Publication, output: str) -> D
 
 
 def _reply_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the table `[replies]` of a dialect: the statuses and keys with which a server's replies differ."""
+    """Return the table `[replies]` of a dialect: how a server's replies differ from the assignment's.
+
+    `status` has its status words, `keys` its keys for the two lists, `top` the fields that it puts outside `data`, and
+    `success` the key of a flag that it sends for the result.
+    """
     statuses: dict[str, str] = {}
     list_keys: dict[str, str] = {}
     top_level_keys: set[str] = set()
@@ -245,8 +256,12 @@ def _reply_dialect(record: ProgramRecord) -> DialectValues:
 
 
 def _request_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the names of fields that a server's errors mention. An action "manner" records a request that the server
-    accepted only in another style, with what it had "said" before."""
+    """Return the table `[requests]` of a dialect: the names under which a server looks for the fields of a request.
+
+    The checker records the action "manner" if a server accepts a request only in another style (see `server_calls`).
+    Its detail "said" is the server's error for the first try. `KeyError: 'username'` there shows that the server reads
+    `username` for `user`.
+    """
     keys: dict[str, str] = {}
     for action in record.actions("manner"):
         for field in FIELDS.get(action.details["service"], ()):
@@ -286,6 +301,7 @@ def propose_dialect(record: ProgramRecord) -> str:
     request_dialect = Requests()
     for message in record.messages("broker", sent=True, program="client"):
         request_dialect = learn_request_names(request_dialect, body_of(message))
+    # An action with the detail "dialect" records a dialect that the checker tried on a client, and that helped.
     values: list[DialectValues] = [
         json.loads(entry.details["dialect"])
         for entry in record.entries

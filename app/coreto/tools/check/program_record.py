@@ -1,4 +1,8 @@
-"""The record of the check of one student's program: its messages and output, and the actions of the checker."""
+"""The record of the check of one student's program: its messages and output, and the actions of the checker.
+
+`programs.recorder` writes the record, and the rules read it. A record is part of the saved results, so where a field
+was renamed, `name=` keeps its stored key.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,8 @@ class RecordEntry(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
     program: str = "client"
     """The name of the program that this entry is about."""
     excused: bool = False
-    """Whether the entry belongs to a provocation or a failed attempt, which the rules for valid requests ignore."""
+    """Whether the entry belongs to a deliberately invalid request, or to an attempt that failed. `ProgramRecord.calls`
+    leaves such messages out, so the rules for valid requests do not judge them."""
 
 
 class ProgramMessage(RecordEntry, frozen=True, kw_only=True, tag="message"):
@@ -37,6 +42,7 @@ class ProgramMessage(RecordEntry, frozen=True, kw_only=True, tag="message"):
     frames: tuple[bytes, ...]
     """The frames of the message, except those that only route a reply."""
     connection: str = ""
+    """Equal for a request and its reply; `ProgramRecord.calls` pairs them by it."""
     withheld: bool = False
     """Whether the checker kept the message instead of forwarding it."""
     translated: bytes = msgspec.field(default=b"", name="meant")
@@ -74,16 +80,18 @@ class CheckerAction(RecordEntry, frozen=True, kw_only=True, tag="act"):
     """An action or observation by the checker, recorded for the rules."""
 
     name: str
+    """The headers of `client_steps`, `server_steps` and their like in `programs` list the names."""
     details: dict[str, str] = msgspec.field(default_factory=dict, name="words")
     """Named values that the rules read, such as the `token` in a test message."""
     evidence: tuple[ProgramMessage, ...] = ()
+    """The messages that the action is about, usually a request and its reply."""
 
 
 AnyEntry = ProgramMessage | Subscribed | PrintedText | TypedLine | Exited | CheckerAction
 
 
 class DecodedFrame(msgspec.Struct, frozen=True):
-    """A decoded frame."""
+    """The content of one frame. In the assignment, that is a map: `{"service": "login", "data": {"user": "ana"}}`."""
 
     encoding: Encoding | Literal[""] = ""
     """Empty if the bytes are neither MessagePack nor JSON."""
@@ -130,7 +138,8 @@ def body_of(message: ProgramMessage) -> DecodedFrame:
 
 
 def meaning_of(message: ProgramMessage) -> DecodedFrame:
-    """Return the content of a request, with the assignment's names for services and fields."""
+    """Return the content of a request, with the assignment's names for services and fields. `body_of` returns it as
+    the program wrote it."""
     content = content_of(message.translated) if message.translated else body_of(message)
     data = content.data
     aliased_fields = {}
@@ -212,7 +221,7 @@ class ProgramRecord(msgspec.Struct, frozen=True):
         return [entry.text for entry in self.entries if isinstance(entry, TypedLine)]
 
     def publications(self, token: str) -> list[ProgramMessage]:
-        """Return the publications that contain a word."""
+        """Return the publications that contain the token of a test message."""
         publications = (entry for entry in self.entries if isinstance(entry, ProgramMessage) and entry.hop == "proxy")
         return [message for message in publications if any(token.encode() in frame for frame in message.frames)]
 
@@ -232,5 +241,5 @@ class ProgramRecord(msgspec.Struct, frozen=True):
 
 
 def is_covered(topic: str, prefixes: Sequence[str]) -> bool:
-    """Whether one of these subscriptions brings the publications on a topic."""
+    """Whether a socket that has subscribed to these prefixes receives the publications on `topic`."""
     return any(matches(prefix, topic) for prefix in prefixes)

@@ -1,4 +1,8 @@
-"""Unpacks an untrusted archive, within limits. No entry leads outside the folder, and none becomes a link."""
+"""Unpacks a zip or tar file that students handed in. The archive is not trusted: its size is limited, no entry may
+lead outside the target folder, and no link is created.
+
+*Litter* is what macOS and Windows add to a folder, such as `__MACOSX` and `Thumbs.db`. It is left out.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,10 @@ READABLE = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
 UNREADABLE = (".rar", ".7z")
 ENTRIES_MAX = 100_000
 BYTES_MAX = 1 << 30
-"""Maximum size of what one archive contains. A project with its `node_modules` has about a third of each."""
+"""Maximum entries and unpacked bytes of one archive. A project with its `node_modules` has about a third of each."""
 CHUNK_BYTES = 1 << 20
 
+# Bits in the flags of a zip entry.
 _ZIP_ENCRYPTED = 0x1
 _ZIP_UTF_8 = 0x800
 
@@ -36,6 +41,8 @@ class ArchiveError(Exception):
 
 
 class _Entry(NamedTuple):
+    """An entry of a zip or tar file. `mode` has its type and permissions, as `stat` encodes them."""
+
     name: str
     mode: int
     open: Callable[[], IO[bytes] | None]
@@ -62,6 +69,7 @@ def names_in(archive: Path) -> list[Path]:
 
 @contextmanager
 def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
+    """Open an archive, and provide its entries. Errors in reading or writing them become `ArchiveError`."""
     name = printable(archive.name, 100)
     if archive_ending(archive) in UNREADABLE:
         raise ArchiveError(_("Coreto cannot unpack {file}. Unpack it yourself, or ask for a zip.", file=name))
@@ -114,7 +122,8 @@ def _too_large(archive: str) -> str:
 def _parts(name: str, archive: str) -> list[str]:
     """Return the parts of an entry's path; raise `ArchiveError` if it leads outside the folder.
 
-    Windows' own tools have written backslashes, and macOS separates letters from their accents.
+    Some tools of Windows separate the parts with backslashes. macOS stores a letter and its accent as two characters,
+    which NFC joins.
     """
     path = unicodedata.normalize("NFC", name.replace("\\", "/"))
     parts = [part for part in path.split("/") if part not in ("", ".")]
@@ -131,7 +140,7 @@ def _zip_entries(path: Path) -> Generator[_Entry]:
         for info in archive.infolist():
             if info.flag_bits & _ZIP_ENCRYPTED:
                 raise ArchiveError(_("{file} needs a password.", file=printable(path.name, 100)))
-            mode = info.external_attr >> 16
+            mode = info.external_attr >> 16  # the Unix mode; 0 if the archiver has stored none
             kind = stat.S_IFDIR if info.filename.endswith(("/", "\\")) else stat.S_IFMT(mode) or stat.S_IFREG
             yield _Entry(_zip_name(info), kind | stat.S_IMODE(mode), partial(archive.open, info))
 
@@ -149,7 +158,8 @@ def _zip_name(info: zipfile.ZipInfo) -> str:
 def _tar_entries(path: Path) -> Generator[_Entry]:
     with tarfile.open(path) as archive:
         for member in archive:
-            if member.offset + member.size > 2 * BYTES_MAX:  # to pass over an entry, it has to be decompressed
+            # Even an entry that is skipped must be decompressed, so the limit in `_write` is not enough.
+            if member.offset + member.size > 2 * BYTES_MAX:
                 raise ArchiveError(_too_large(printable(path.name, 100)))
             if member.isdir():
                 kind = stat.S_IFDIR

@@ -1,7 +1,11 @@
-"""Checks a whole class: each group's system, and the programs that its `check.toml` names.
+"""Checks a whole class, for `coreto check folder`: each group's system, and the programs that its `check.toml` names.
 
 Each group's results are saved at once, so an interrupted check goes on from there. They are used again while Coreto's
-version, the settings and the hand-in's files are unchanged.
+version, the settings and the hand-in's files are unchanged. The folder of results has:
+
+    class.json                the results of all groups, written at the end
+    decisions.toml            the teacher's decisions (see `decisions`)
+    g1-3fa2c1/results.json    the results of the group `g1`, beside its record and its page
 """
 
 from __future__ import annotations
@@ -57,7 +61,7 @@ GROUP_RESULTS_FILE = "results.json"
 CLASS_RESULTS_FILE = "class.json"
 PAGE = "report.html"
 SAVED_FORMAT = 2
-"""Results with another number are not used: the check is repeated."""
+"""The format number of the saved results. Results with another number are not used: the check is repeated."""
 
 ReportProgress = Callable[[str], None]
 SaveRecord = Callable[[Record, Path], SystemReport]
@@ -68,12 +72,16 @@ class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
     """How to check every group."""
 
     job: CheckJob
+    """The settings for the checks of single programs. Kind and program are filled in for each check."""
     setup: SystemSetup
+    """The settings for the check of a system."""
     part: int | None = None
+    """The part of the assignment that is due."""
     members: Members = Members()
 
     def for_group(self, name: str) -> ClassPlan:
-        """Return the plan without what concerns other groups, so that a change for them repeats no check here."""
+        """Return the plan with only this group's number of members. The plan is part of the key of the saved results,
+        so a new number for another group must not change it."""
         edition = self.setup.edition.with_members(self.members.of(name))
         setup = msgspec.structs.replace(self.setup, edition=edition)
         return msgspec.structs.replace(self, setup=setup, members=Members())
@@ -81,6 +89,7 @@ class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
 
 class _SavedGroup(msgspec.Struct):
     key: str
+    """A hash of all that the results depend on (see `ClassCheck._results_of`)."""
     group: GroupResults
 
 
@@ -111,7 +120,8 @@ class ClassCheck:
         """The groups that have their results, also after an interruption."""
         self._stop = threading.Event()
         self._one_at_a_time = nullcontext() if enclosing_command() else threading.Lock()
-        """Without namespaces, the programs of all groups want the same ports."""
+        """Held during the check of a program. Without Linux namespaces, the programs of all groups would bind the same
+        ports, so only one may run at a time."""
 
     def run(self, folder: Path, jobs: int | None = None) -> list[GroupResults]:
         """Check every group in a folder, or in an archive of one. Raise `SubmissionError` if there is no group."""
@@ -135,9 +145,11 @@ class ClassCheck:
         return groups
 
     def _date_decisions(self, groups: Sequence[GroupResults]) -> None:
-        """Tie each decision that names no hand-in to the previous one, if the group has now handed in other files.
+        """Note in the teacher's decisions for which files they were made, if a group has since handed in others.
 
-        Decisions that were written by hand name none. This lets the report warn that they were made for other files.
+        A decision has the digest of the group's files in `hand_in`, and the report warns if that is not the current
+        digest. A decision that was written by hand usually has none. It is added again here, with the digest from the
+        previous check. So this must run before `save_class` replaces the results of that check.
         """
         path = self._out / decisions.FILE
         current_digests = {group.name: group.hand_in for group in groups}
@@ -183,7 +195,8 @@ class ClassCheck:
         return [groups[hand_in.name] for hand_in in hand_ins]
 
     def _results_of(self, hand_in: HandIn, stamp: str) -> GroupResults:
-        """Return the results of a group, whatever it handed in."""
+        """Return the saved results of a group if they are still valid, and else check it. An unexpected error becomes
+        a note in the results, so that one hand-in cannot end the check of the class."""
         group_folder = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
@@ -193,7 +206,7 @@ class ClassCheck:
                 return saved
             group_folder.mkdir(exist_ok=True)
             group = self._check(hand_in, group_folder)
-            if self._stop.is_set():  # Ctrl-C has reached its programs too
+            if self._stop.is_set():  # Ctrl-C has also reached the group's programs, so these results are not saved
                 raise StoppedError
             (group_folder / GROUP_RESULTS_FILE).write_bytes(msgspec.json.encode(_SavedGroup(key, group)))
         except StoppedError:
@@ -230,7 +243,8 @@ class ClassCheck:
     def _untried_verdicts(
         self, name: str, reports: Sequence[CheckReport], system: SystemReport | None
     ) -> Iterator[AnyVerdict]:
-        """Yield an open verdict for each rule of what could not be run. A client counts as a person's, not as a bot."""
+        """Yield "no verdict" for each rule of a program or system that could not be run, so that the teacher can decide
+        it. A client that never ran is not known to be a bot, so it gets the rules of a client that a person uses."""
         for report in reports:
             if report.error_text:
                 edition = self._plan.job.edition
@@ -299,6 +313,7 @@ def read_class(folder: Path) -> list[GroupResults]:
     except (OSError, msgspec.DecodeError):
         saved = None
     pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
+    # The pages are later written to these paths, so a changed file must not lead outside the folder.
     is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
     if saved is None or saved.format != SAVED_FORMAT or not is_inside:
         raise SubmissionError(
@@ -314,8 +329,8 @@ def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> 
 
 
 def _read_saved(path: Path, key: str) -> GroupResults | None:
-    """Return saved results with this key. A group that could not be run is tried again: the cause may have been this
-    computer's."""
+    """Return the saved results if they have this key, and else None. Also return None for a group that could not be
+    run, so that it is tried again: the cause may have been this computer, and not the hand-in."""
     try:
         saved = msgspec.json.decode(path.read_bytes(), type=_SavedGroup)
     except (OSError, msgspec.DecodeError):
@@ -324,7 +339,7 @@ def _read_saved(path: Path, key: str) -> GroupResults | None:
 
 
 def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> list[str]:
-    """Return the first reason for which each program, and the system, lacks verdicts."""
+    """Return, for each program and for the system, one note on why verdicts are missing, if any are."""
     notes = []
     for report in reports:
         causes = [verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"]

@@ -1,7 +1,17 @@
-"""The teacher's decisions, in a file that a person can read and edit.
+"""Reads and extends `decisions.toml`, in which a teacher overrules the check of a class. A person may edit it too.
 
-Entries are only added, and the last one for a group and a rule counts. So nothing that the file holds is lost: neither
-a comment, nor a decision about a group that is absent today. A file that cannot be read is never written.
+    [[decision]]                replaces the verdict of one rule
+    group = "g3"
+    rule = "P20"
+    result = "ok"
+
+    [[correction]]              changes one row of the group's reading; its system is then judged again
+    group = "g3"
+    row = "kinds/peer/sync"
+    meaning = "time"
+
+Entries are only appended, and the last one for a group and a rule, or a row, counts. So nothing in the file is lost:
+neither a comment, nor a decision about a group that is absent today. A file that cannot be read is never written.
 """
 
 from __future__ import annotations
@@ -74,7 +84,11 @@ Decisions = dict[str, dict[str, Decision]]
 
 
 def one_line(text: str) -> str:
-    """Return a name or a remark as it comes back from the file, whichever editor has saved that."""
+    """Return a name or a remark in a normal form: on one line, with single spaces, and without control characters.
+
+    Groups are looked up by this form, so that a name still matches after an editor has changed its invisible
+    characters, or the encoding of its accents.
+    """
     letters = (
         character
         for character in as_typed(text)
@@ -84,7 +98,7 @@ def one_line(text: str) -> str:
 
 
 def read_decisions(path: Path) -> Decisions:
-    """Raise `DecisionsError` if the file exists and cannot be used."""
+    """Return the decisions in force. Raise `DecisionsError` if the file exists and cannot be used."""
     decisions: Decisions = {}
     for entry in _parsed(_text_of(path), path).decision:
         group_decisions = decisions.setdefault(one_line(entry.group), {})
@@ -104,7 +118,8 @@ def read_row_corrections(path: Path) -> dict[str, Corrections]:
 
 
 def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
-    """Return the corrections in force, with `one_line` of each group's name. Errors as in `read_decisions`."""
+    """Return the corrections in force, each with the number of its line in the file. The names of the groups are in
+    the form of `one_line`. Raise `DecisionsError` if the file exists and cannot be used."""
     text = _text_of(path)
     entries = _parsed(text, path).correction
     file = TomlFile(text, path)
@@ -124,10 +139,11 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
     if not text.strip():
         heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")
         text = f"# {heading}\nformat = {FORMAT}\n"
-    if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):  # format 1 has neither
+    # Format 1 has neither corrections nor `hand_in`, so a file that gets one must declare the present format.
+    if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
     text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))
-    _parsed(text, path)  # TOML has a way to write a list to which no table can be added
+    _parsed(text, path)  # after a hand-written `decision = [...]`, TOML forbids a further `[[decision]]`
     if len(raw := text.encode()) > BYTES_MAX:
         raise DecisionsError(_("{file} is full: it may have {limit} bytes.", file=path, limit=BYTES_MAX))
     try:

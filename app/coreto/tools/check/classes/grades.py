@@ -1,4 +1,8 @@
-"""The points of a group. What was not judged is never a number: it makes the grade a range."""
+"""Computes the points of a group from its results.
+
+A rule is *open* if the check gave no verdict on it and the teacher has not decided it. Its points are neither given nor
+withheld, so the grade is a range, such as 25 to 30 of 31.
+"""
 
 from __future__ import annotations
 
@@ -14,18 +18,22 @@ class Grade(msgspec.Struct, frozen=True):
     """The range in which a group's points lie."""
 
     certain: float
+    """The points of the rules that have passed."""
     possible: float
     """The points if the teacher decides that every open rule is followed."""
     total: float
+    """The points of all rules that apply."""
     open: tuple[str, ...]
     """The rules with points that the check has left to the teacher."""
 
     @property
     def points(self) -> float | None:
+        """The grade as one number, or None while a rule is open."""
         return None if self.open else self.certain
 
 
 def grade_of(results: Mapping[str, Result], weights: Mapping[str, float]) -> Grade:
+    """Return the grade. `results` and `weights`, the points of each rule, are keyed by the rule's number."""
     rules_with_points = [rule for rule in results if weights.get(rule)]
     passed = [rule for rule in rules_with_points if PASSED.get(results[rule])]
     undecided = tuple(rule for rule in rules_with_points if results[rule] not in DECIDED)

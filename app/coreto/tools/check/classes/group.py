@@ -1,4 +1,8 @@
-"""The results of one group of a class."""
+"""The results of one group of a class: its reports, with the teacher's decisions and the points that follow.
+
+A decision replaces the `result` of a verdict, and the check's own result moves to `checked`. So `verdict.checked` is
+set only if the teacher has decided that rule.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +26,20 @@ class GroupResults(msgspec.Struct, frozen=True):
 
     name: str
     reports: tuple[CheckReport, ...] = ()
+    """One for each single program."""
     notes: tuple[str, ...] = ()
-    """Why something was not judged, and what was chosen in the hand-in."""
+    """Why something was not judged, and which file was used if the hand-in had several."""
     system: SystemReport | None = None
     page: str = ""
-    """The path of its page in the folder of results."""
+    """The path of the group's HTML report, relative to the folder of results."""
     is_whole: bool = True
-    """False if a part of the hand-in could not be read."""
+    """False if the group's `check.toml` is invalid, or the hand-in has nothing to check."""
     untried: tuple[AnyVerdict, ...] = ()
-    """The rules of the programs, or of the system, that could not be run. They are left to the teacher."""
+    """A "no verdict" for each rule of a program or system that could not be run. The teacher can decide these."""
     outdated: tuple[str, ...] = ()
     """The rules for which the check had another result when the teacher decided."""
     hand_in: str = ""
-    """The digest of its files."""
+    """The digest of the files that the group handed in."""
     resubmitted: tuple[str, ...] = ()
     """The rules that the teacher decided for an earlier hand-in."""
 
@@ -50,7 +55,7 @@ class GroupResults(msgspec.Struct, frozen=True):
         return {verdict.rule: verdict.result for verdict in self.verdicts()}
 
     def decided(self, decisions: Mapping[str, Decision]) -> GroupResults:
-        """Return the group with the teacher's results in place of the check's."""
+        """Return the group with the teacher's results in place of the check's. `decisions` is keyed by rule."""
 
         def with_decisions(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
             return tuple(
@@ -88,8 +93,8 @@ class GroupResults(msgspec.Struct, frozen=True):
         ]
 
     def is_judged(self) -> bool:
-        """Whether any rule has a verdict. P1 and P2 alone do not count: that containers start and speak ZeroMQ says
-        nothing about what they do."""
+        """Whether any rule has passed or failed. P1 (the containers start) and P2 (they use ZeroMQ) say nothing about
+        what the programs do, so these two count only if the teacher has decided them."""
         return any(
             verdict.result in DECIDED and (verdict.checked or verdict.rule not in ("P1", "P2"))
             for verdict in self.verdicts()
@@ -120,7 +125,7 @@ class GroupResults(msgspec.Struct, frozen=True):
 
 
 def class_status(groups: Sequence[GroupResults]) -> int:
-    """Return 1 if a rule is broken; else 3 if a group or a rule has no verdict; else 0."""
+    """Return the command's exit status: 1 if a rule is broken; else 3 if a group or a rule has no verdict; else 0."""
     if any(group.count("wrong") for group in groups):
         return 1
     return 0 if all(group.has_run() and not group.count("no verdict") for group in groups) else 3

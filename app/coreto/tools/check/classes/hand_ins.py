@@ -57,7 +57,13 @@ class HandInProject(NamedTuple):
 
 def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]) -> Path:
     """Return the folder with the hand-ins. A platform or a teacher may have packed it into archives and further
-    folders; those are unpacked into `scratch`. Raise `SubmissionError` if that fails."""
+    folders; the archives are unpacked into `scratch`. Raise `SubmissionError` if that fails.
+
+    A folder with a single entry can be a wrapper, or a class of one group. What lies below it decides:
+
+        class/Turma A/{g1, g2}         several projects side by side: the groups are in `Turma A`
+        class/g1/{client, server}      the pieces of one project: `g1` is the only group
+    """
     folder = path
     if path.is_file() and archive_ending(path):
         folder = scratch / "class"
@@ -81,7 +87,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
             try:
                 unpack(archive, inner)
             except ArchiveError:
-                return folder  # it is one group's archive, and that group gets the reason
+                return folder  # take it for one group's archive; the check of that group then reports the error
         # `class.zip` with only the folder `class` in it: that folder is no group.
         if folder != path and names == [path.name[: -len(archive_ending(path))]]:
             folder = inner
@@ -101,12 +107,14 @@ def _hand_ins_or_none(folder: Path) -> list[HandIn]:
 
 
 def _is_project(folder: Path, names: Collection[str]) -> bool:
-    """Whether a folder below the top, reached through `names`, has a project's file directly in it."""
+    """Whether a compose file or a `check.toml` lies directly in a folder. `names` is the path from the class's folder
+    to this one; if it is empty, this is the class's folder itself, which never counts."""
     return bool(names) and _has_project(files_in(folder, depth=0))
 
 
 def _is_class(folder: Path) -> bool:
-    """Whether several projects lie side by side, and are not the parts or the programs of one group."""
+    """Whether several projects lie side by side. Folders with names such as `parte-1`, `client` or `server` are the
+    pieces of one group's work, and do not count."""
     if _has_project(files_in(folder, depth=0)):
         return False
     candidates = (hand_in for hand_in in _hand_ins_or_none(folder) if not says("piece of a project", hand_in.name))
@@ -114,7 +122,8 @@ def _is_class(folder: Path) -> bool:
 
 
 def _project_score(path: Path) -> int:
-    """Return 2 if a folder or an archive has a project, 1 if it may have one, and else 0."""
+    """Return 2 if a folder or an archive has a project; 1 if it may have one, since it is unreadable or holds further
+    archives; and else 0."""
     try:
         files = list(files_in(path)) if path.is_dir() else names_in(path)
     except ArchiveError:
@@ -129,7 +138,8 @@ def _has_project(files: Iterable[Path]) -> bool:
 
 
 def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
-    """Return the hand-ins in a folder, and the names of what else it holds, except the litter of operating systems."""
+    """Return the hand-ins in a folder, and the names of its other entries. Files that macOS or Windows have added, such
+    as `.DS_Store`, are in neither list. Raise `SubmissionError` if there is no hand-in."""
     try:
         paths = sorted(folder.iterdir(), key=lambda path: natural_sort_key(path.name))
     except OSError:
@@ -141,6 +151,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     for path in paths:
         if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
             continue
+        # A folder with `RESULTS_MARKER` holds the results of an earlier check, and is no group.
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         if (is_folder or ending) and not path.name.startswith("."):
@@ -149,6 +160,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
             ignored_names.append(_valid_text(path.name))
     if not hand_ins:
         raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
+    # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its ending.
     counts = Counter(hand_in.name for hand_in in hand_ins)
     with_unique_names = [
         hand_in if counts[hand_in.name] == 1 else HandIn(_valid_text(hand_in.path.name), hand_in.path)
@@ -181,7 +193,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
 
 
 def fingerprint(path: Path) -> str:
-    """Return a text that changes if a file of a hand-in does."""
+    """Return a hash of the names, sizes and times of a hand-in's files. It shows a change without reading them."""
     digest = hashlib.sha256()
     files = [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]
     for file in files:
@@ -192,7 +204,8 @@ def fingerprint(path: Path) -> str:
 
 
 def content_digest(folder: Path) -> str:
-    """Return a text that changes with the content of a project, but not when it is downloaded again."""
+    """Return a hash of the names and contents of a project's files. Unlike `fingerprint`, it stays the same when the
+    files are downloaded again."""
     digest = hashlib.sha256()
     for name in files_in(folder, depth=100):
         with suppress(OSError), (folder / name).open("rb") as file:
@@ -201,6 +214,7 @@ def content_digest(folder: Path) -> str:
 
 
 def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
+    """Return one of several candidates, and add the note about that choice, if there is one, to `notes`."""
     file, note = choose(files, folder, part)
     if note:
         notes.append(note)
@@ -208,5 +222,5 @@ def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str])
 
 
 def _valid_text(name: str) -> str:
-    """A file's name need not be valid text."""
+    """Replace the bytes of a file's name that are not valid text by `?`, so that the name can be printed and saved."""
     return name.encode("utf-8", "replace").decode()

@@ -1,4 +1,7 @@
-"""The number of members of each group, where the teacher gives it."""
+"""Reads `--members`, the number of students in each group. Rule P35 needs it: it demands programs for each member.
+
+The argument is one number for all groups, or a TOML file with a line for each group, such as `g1 = 3`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Tries the client of every group with the server of every group."""
+"""`coreto check pairs`: tries the client of every group with the server of every group.
+
+Each program is built once. Each pair is then one check of the kind `pair` (see `programs.checker`), in which nothing is
+translated between the two programs.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,8 @@ from coreto.tools.check.rules.rule import MARKS, Result
 from coreto.wire.names import printable
 
 PAIR_RULES = ("C8", "C9", "C10", "C17")
-"""Rules that a client must follow with the server of another group."""
+"""Rules that a client must follow with the server of another group: it logs in (C8), subscribes (C9), shows messages
+(C10), and understands the replies (C17)."""
 NAME_COLUMNS = 24
 
 ReportProgress = Callable[[str], None]
@@ -49,6 +54,7 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
     ):
 
         def build(recipe: Recipe) -> tuple[Recipe, str]:
+            """Return the recipe that uses the built program, and the error of the build or an empty string."""
             if not recipe.build:
                 return recipe, ""
             recipe = msgspec.structs.replace(recipe, built=tempfile.mkdtemp(dir=builds))
@@ -74,7 +80,7 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
 
 
 def _try_pair(job: CheckJob) -> PairResult:
-    """A pair is wrong only if it fails twice: programs with threads can lose a message by chance."""
+    """Check a pair. It is wrong only if it fails twice: programs with threads can lose a message by chance."""
     pair = pair_of(run_enclosed(job))
     return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
 

@@ -1,8 +1,16 @@
-"""Editions of the students' assignment. Each is a TOML file.
+"""Reads an edition of the students' assignment from its TOML file, such as `2026.toml` in this folder.
 
-It has numbered *parts*, which are handed in one after the other; *demands*, the single requirements, each with a key
-such as "login"; and *numbers*, such as how many servers must run. Only a demand of the chosen edition can make a
-program wrong. A teacher's own file can be based on one that Coreto carries, and then contains only the differences.
+An edition has numbered *parts*, which are handed in one after the other; *demands*, the single requirements, each with
+a key such as "login"; and *numbers*, such as how many servers must run. Each rule of the check names the demands that
+it tests, and only a demand of the chosen edition can make a program wrong.
+
+A teacher's own file can be based on a built-in edition, and then contains only the differences:
+
+    based_on = "2026"
+    without = ["printing"]      # demands to leave out
+
+    [numbers]
+    servers = 3
 """
 
 from __future__ import annotations
@@ -46,11 +54,15 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     channels: Count | None = None
     """A bot creates a channel if there are fewer than this."""
     subscriptions: Count | None = None
+    """A bot subscribes to one more channel if it has fewer subscriptions than this."""
     burst: Count | None = None
     """Messages that a bot sends to a channel before it picks one again."""
     pause_seconds: Annotated[float, msgspec.Meta(ge=0.001, le=60)] | None = None
+    """A bot's pause between two messages."""
     heartbeat_messages: Count | None = None
+    """A server sends a heartbeat once in this many client messages."""
     sync_messages: Count | None = None
+    """A server asks the coordinator for the time once in this many messages."""
     xsub_port: Port | None = None
     xpub_port: Port | None = None
     members: Count | None = None
@@ -142,12 +154,15 @@ def built_in_text(name: str) -> str:
 
 
 class _BaseSettings(msgspec.Struct):
+    """The keys of a teacher's file that say which edition it is based on, and which of its demands are left out."""
+
     based_on: str | int | None = None
     without: tuple[str, ...] = ()
 
 
 class _EditionFile(msgspec.Struct, kw_only=True):
-    """The keys of a teacher's file, together with those of the edition that it is based on."""
+    """The keys that a teacher's file may have once it is merged with its base. This type only serves to find unknown
+    keys and wrong types. `based_on` and `without` were already checked as `_BaseSettings`."""
 
     based_on: Any = None
     without: Any = None
@@ -163,7 +178,10 @@ def _built_in(name: str) -> dict[str, Any]:
 
 
 def _teachers_edition(file: TomlFile, name: str) -> Edition:
-    """Return a teacher's file on top of the edition that it is based on."""
+    """Return a teacher's file merged with the edition that it is based on. `name` is used if the file gives none.
+
+    Each `file.refuse` raises `TomlError` if it is given any mistake, and otherwise does nothing.
+    """
     file_values = file.values
     base_settings = {key: file_values[key] for key in _BaseSettings.__struct_fields__ if key in file_values}
     file.refuse(differences(base_settings, _BaseSettings))
