@@ -6,6 +6,10 @@ What surrounds the program depends on the kind of check:
     server       several copies of it, with stand-ins for the broker, the proxy and the reference
     reference    only the checker, which asks as a server would
     pair         one group's client and another's server, with the taps and the stand-ins between them
+
+A *stand-in* is a small imitation of a role that records its messages (see `stand_ins`). Ports are given as *offsets*
+from a base port, such as `ports.BROKER`. An enclosed check also has a network of its own, in which any host name that a
+program looks up leads to the checker or to a copy (see `network`).
 """
 
 from __future__ import annotations
@@ -55,6 +59,7 @@ from coreto.tools.check.rules.judging import judge
 from coreto.tools.compose.folders import TooLargeError
 
 DEFAULT_PORTS = (ports.BROKER, ports.FOREIGN_BACKEND, ports.XSUB, ports.XPUB, ports.REFERENCE_OTHER, ports.REFERENCE)
+"""The offsets of the ports that students' programs usually connect to."""
 OTHER_PORTS_MAX = 8
 """Maximum further ports that the checker opens because a program asks for them."""
 ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
@@ -70,14 +75,17 @@ class CheckResources(NamedTuple):
     context: Context
     recorder: CheckRecorder
     exits: ExitStack
+    """Stops the threads and programs, and closes the sockets, when the check ends."""
     base_port: int
     """The port of the broker. The ports of the other roles follow it."""
     launcher: ProgramLauncher
     network: CheckNetwork | None
+    """None unless the check is enclosed."""
 
     @property
     def host(self) -> str:
-        """Where the checker listens. A network of its own has no other computers."""
+        """The address on which the checker listens. In an enclosed check, the copies connect from other hosts, and no
+        real computer can reach that network, so it listens on all addresses."""
         return "0.0.0.0" if self.network else LOOPBACK
 
     def binds(self, *offsets: int) -> list[str]:
@@ -90,7 +98,8 @@ class CheckResources(NamedTuple):
 def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
     """Run a check and return the report. `folder` is for the files of the programs.
 
-    `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
+    `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`. With
+    `--by-hand` a person starts the client, so the report lists no restrictions.
     """
     started_at = time.monotonic()
     meter = make_meter(enclosed=job.enclosed)
@@ -109,6 +118,7 @@ def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -
             with _open_resources(job, folder, recorder) as resources:
                 _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
+        # What was recorded until then is still judged. The rules that were not reached give this reason.
         recorder.record_action("stuck", why=str(error))
     except (*EXPLAINED_ERRORS, TooLargeError, CommandError, EnclosureError) as error:
         error_text = str(error)
@@ -159,8 +169,8 @@ def _start_worker(resources: CheckResources, worker: Worker) -> None:
 
 
 def _placeholders(resources: CheckResources, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
-    """Return the values for the placeholders in a `check.toml`, such as `{port}`. Each copy of a program gets its own
-    values."""
+    """Return the values for the placeholders in a `check.toml`, such as `{port}`. `number` is that of the copy, since
+    each gets its own name and port. `offsets` has the port of each role whose address is a placeholder."""
     addresses = {name: resources.address(offset) for name, offset in offsets.items()}
     port = str(resources.base_port + ports.FIRST_SERVER + number)
     copy_values = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
@@ -168,7 +178,14 @@ def _placeholders(resources: CheckResources, number: int, offsets: Mapping[str, 
 
 
 def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Callable[[str], int]) -> None:
-    """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
+    """Let a program reach a role at whatever port it has hard-coded.
+
+    1. The program connects to, say, `broker:6000`. Nothing listens there, so the connection is refused.
+    2. The network shows that packet to `on_packet`, which opens port 6000 and forwards it to the role.
+    3. ZeroMQ connects again by itself, and succeeds.
+
+    `target` returns the role's real port for a connection from an IP address.
+    """
     network = resources.network
     if network is None:
         return
@@ -178,7 +195,7 @@ def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Calla
         is_wanted = packet.is_opening and packet.target == network.address(role)
         if is_wanted and packet.port not in opened_ports and len(opened_ports) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
             opened_ports.add(packet.port)
-            with contextlib.suppress(OSError):  # one of the usual ports
+            with contextlib.suppress(OSError):  # the checker already listens on this port
                 PortForwarder(packet.target, packet.port, target)
 
     network.watchers.append(on_packet)
@@ -187,13 +204,14 @@ def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Calla
 # Clients.
 
 _CLIENT_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
+"""For each placeholder in a client's command, such as `{broker}`, the offset of its port."""
 
 
 def _check_client(resources: CheckResources, make_operator: MakeOperator) -> None:
     stage = resources.exits.enter_context(ScenarioCluster(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
-    # The cluster tells only where the proxy publishes; its other port has a fixed distance from that.
+    # `info` has only the proxy's XPUB address, for subscribers. Its XSUB port lies at a fixed distance from that.
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
     interference = Interference(resources.job.dialect)
@@ -253,8 +271,11 @@ def _start_reference_and_proxy(resources: CheckResources, xpub: int) -> StandInR
 def _server_copies(
     resources: CheckResources, recipe: Recipe, count: int, broker_ports: Mapping[int, int], hooks: CopyHooks
 ) -> ServerCopies:
-    """Return the copies of a server. `broker_ports` has the port to which each copy's connection to the broker
-    leads."""
+    """Return the copies of a server, which are not yet started.
+
+    All copies connect to the same port of the broker. The checker must ask each one separately, so it forwards each
+    connection to that copy's own socket of the stand-in, whose port is in `broker_ports`.
+    """
     if resources.network is not None:
         has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
         resources.network.copies = count
@@ -272,6 +293,7 @@ def _copy_hooks(
     resources: CheckResources, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]
 ) -> CopyHooks:
     def launch(number: int, disk: int) -> Program:
+        """Start copy `number` with the files of copy `disk`."""
         name = _("copy {number}", number=number)
         placeholders = _placeholders(resources, number, offsets)
         return resources.launcher.start(
@@ -291,6 +313,7 @@ def _request_style(job: CheckJob) -> RequestStyle:
 def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> None:
     job = resources.job
     recorder = resources.recorder
+    # Until the assignment demands ranks, a single copy is enough.
     count = job.copies if "rank" in job.edition.demands else 1
     reference = _start_reference_and_proxy(resources, ports.XPUB)
     broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
@@ -306,7 +329,8 @@ def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> No
 
 
 _PAIR_SERVER_PORTS = {**_SERVER_PORTS, "proxy_sub": ports.VIEWS["msgpack"]}
-"""Ports for a server that is checked with a client."""
+"""Ports for a server that is checked with a client. The tap for the client takes the usual XPUB port, so the stand-in
+proxy publishes on the port of a view, which is free because no view runs here."""
 
 
 def _check_pair(resources: CheckResources, _make_operator: MakeOperator) -> None:
@@ -345,11 +369,13 @@ def _check_reference(resources: CheckResources, _make_operator: MakeOperator) ->
     resources.exits.callback(lambda: sender.socket.close())  # noqa: PLW0108 -- each start replaces the socket
 
     def ports_of(program: Program) -> list[int]:
+        """Return the ports on which the reference may listen, the usual ones first."""
         if resources.network is None:
             return [port for port in usual_ports if not is_free(LOOPBACK, port)]
         return sorted(listening_ports(program.pid), key=lambda port: port not in usual_ports)
 
     def start() -> Program:
+        """Start the reference, wait until it listens, and connect `sender` to it."""
         program = resources.launcher.start(job.program, "reference", "reference", _placeholders(resources, 1, {}))
         recorder.wait(recorder.extended_timeout(START_SECONDS), lambda _seen: ports_of(program) or not program.is_alive)
         recorder.wait(1.0, lambda _seen: set(ports_of(program)) & set(usual_ports))  # it may open another port first

@@ -6,7 +6,10 @@ of `Interference` say. Each step ends as soon as the expected messages are in th
 If a client gets stuck, the cause may be the dialect of our replies or publications. The checker then starts it again
 with another. If that helps, the cause is proven, and the check goes on in the client's dialect.
 
-The steps record these actions:
+An `Operator` types into the client, and reads its screen. Each test message contains a token, such as `banana101`, by
+which it is found in the traffic and on the screen.
+
+The steps record these actions, which `rules/client_rules.py` and `rules/screen_rules.py` judge:
 
     started, working       the client was started; it has passed the first step
     joined                 it was told to join a channel
@@ -153,10 +156,12 @@ class ClientSteps:
         self._names = chat_names_for(job.seed)
         socket = connected_socket(context, zmq.DEALER, cluster.broker, queue_until_connected=True)
         self._other_users = RequestSender(socket, "broker", "", recorder)
+        """Sends requests straight to the cluster, as the users who write to the client."""
         self._token_count = 0
         self._may_retry = operator.is_automatic and interference.translates
         """Whether other dialects may be tried: the checker does the typing, and the taps may translate."""
         self._publishes = "publish" in job.edition.demands
+        """False in the first part of the assignment, in which a client sends no chat messages yet."""
         self._is_bot = False
         self._has_subscribed = False
         """Whether the client has subscribed to all that it needs in any of its starts."""
@@ -166,8 +171,8 @@ class ClientSteps:
         self._other_users.socket.close()
 
     def steps(self) -> Iterator[CheckStep]:
-        """Yield the steps, each with the rules that need it. The first must have run before the next is asked for,
-        because it finds out whether the client is a bot."""
+        """Yield the steps, each with the rules that need it (`coreto check list` describes them). The first step must
+        have run before the next is asked for, because it finds out whether the client is a bot."""
         yield CheckStep(self._begin)
         if self._is_bot:
             yield CheckStep(self._watch_bot, {"C16"}, tries=1)
@@ -220,7 +225,10 @@ class ClientSteps:
         self._recorder.record_action("working")
 
     def _start_and_write(self) -> bool:
-        """Start the client and make it send its first message; return whether it does."""
+        """Start the client, and make it log in, join a channel and send its first message; return whether it does.
+
+        This also sets `_is_bot`: a bot sends messages whose text the checker has not typed.
+        """
         recorder = self._recorder
         operator = self._operator
         self._start()
@@ -237,6 +245,7 @@ class ClientSteps:
             )
             operator.wait_until_quiet()
             record = recorder.snapshot()
+            # The rule may expect a subscription only if the channel's name was really typed.
             if not operator.is_automatic or channel in " ".join(record.typed_lines()[-2:]):
                 recorder.record_action("joined", channel=channel, printed=record.output(since)[:1000])
         has_written = self._writes_after(recorder.snapshot().client_start_time)
@@ -316,6 +325,7 @@ class ClientSteps:
         return False
 
     def _extend_dialect(self, *values: DialectValues) -> None:
+        """Add these settings to the dialect in which the taps speak to the client."""
         current_values = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
         self._interference.dialect = read_dialect([current_values, *values])
 
@@ -388,8 +398,8 @@ class ClientSteps:
         messages_max = ROUNDS_TO_ONE_MAX * (self._job.edition.numbers.burst or 1)
         while self._await_bot():
             rounds = bot_rounds(self._recorder.snapshot())
-            # Enough rounds were seen, or more will not come: the bot does not publish, or keeps to one channel, or has
-            # sent far more than its rounds need.
+            # Stop if enough rounds were seen, or if no more will come: the bot does not publish, keeps to one channel,
+            # or has sent far more than its rounds need. A *round* is a run of messages to one channel.
             if (
                 len(rounds) > BOT_ROUNDS
                 or not rounds
@@ -413,7 +423,8 @@ class ClientSteps:
         return has_written(self._recorder.snapshot())
 
     def _offer_no_channel(self) -> None:
-        """Start a bot with an empty list of channels, so that it sends the request that creates one, if it has that."""
+        """Restart a bot, and give it an empty list of channels. A bot that creates channels then sends `channel`, a
+        request that the rules may otherwise never see, because `_begin` has created enough channels."""
         self._interference.hides_channels = True
         self._start()
         if self._operator.operate_until(
@@ -422,7 +433,8 @@ class ClientSteps:
             self._recorder.wait(SHOWN_SECONDS, lambda _record: self._answered_calls("channel", *WRITES))
 
         def has_gone_on(record: ProgramRecord) -> bool:
-            """Only the request after `channel` shows what the reply did to the bot's clock."""
+            """Whether the bot has exited, or its last request is not `channel`. The tap raises the Lamport value in the
+            reply to `channel`, and only the next request shows whether the bot has adopted it."""
             return meaning_of(record.calls("broker")[-1].request).service != "channel" or not self._operator.is_alive
 
         self._recorder.wait(self._recorder.scaled_timeout(BOT_SECONDS), has_gone_on)
@@ -447,9 +459,9 @@ class ClientSteps:
         """Publish a sample in each known dialect, and adopt the first that the client shows. `action` is the last
         message that it did not show. Meanwhile the tap lets only the sample through."""
         for number in range(len(list(other_publications(self._sample_publication())))):
-            self._interference.pass_only = (
-                b"nothing yet"  # the client's own first message would come back in our format
-            )
+            # Drop all publications during a restart. The client's own first message would come back in Coreto's format,
+            # which the client cannot read.
+            self._interference.pass_only = b"nothing yet"
             if not self._operator.is_alive or self._recorder.snapshot().output(action.time).strip():
                 self._restart_and_subscribe()  # the thread that reads publications may have died
                 self._operator.wait_until_quiet()
@@ -474,7 +486,7 @@ class ClientSteps:
         )
 
     def _topic(self) -> str:
-        """Return a channel that the client has subscribed to, or else the name of its user."""
+        """Return the topic on which to write to the client: a channel that it has subscribed to, or else its user."""
         topics = self._recorder.snapshot().topics()
         used_channels = [str(meaning_of(call.request).data.get("channel")) for call in self._answered_calls("publish")]
         channels = (*used_channels[-1:], self._names.channel, *CHANNELS)

@@ -1,4 +1,7 @@
-"""Copies a program's folder, so that a build and each running server have files of their own."""
+"""Copies a student's project folder, so that a build and each running program write to files of their own.
+
+Folders of libraries, such as `node_modules`, are linked instead of copied. Scripts are repaired on the way.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,7 @@ BYTES_MAX = 200_000_000
 """Maximum size of the files that are copied for a program."""
 BUILD_BYTES_MAX = 2_000_000_000
 SCRIPT_BYTES_MAX = 1_000_000
+"""A larger script keeps its line ends."""
 
 
 def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
@@ -27,6 +31,7 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
     """
 
     def links_or_skips(path: Path, copy: Path) -> bool:
+        """Return True for an entry that `copy_tree` must not copy, because it is left out, or is linked here."""
         if for_build and path.name == ".git":
             return True
         if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
@@ -53,7 +58,8 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
 
 
 def _link_of(path: Path, source: Path) -> Path:
-    """Return where the copy of `path` leads. A relative link within the folder stays within the copy."""
+    """Return the target of the link that stands for `path` in the copy. A relative link within the folder `source`
+    stays relative, and so leads into the copy. Any other link leads to the original."""
     if not path.is_symlink():
         return path.absolute()
     is_inner = not path.readlink().is_absolute() and Path(os.path.realpath(path)).is_relative_to(source.resolve())
@@ -61,8 +67,11 @@ def _link_of(path: Path, source: Path) -> Path:
 
 
 def _prepare(copy: Path, path: Path) -> None:
-    """Keep a file's time, which `make` compares. A script that came through Windows or a zip gets its line ends and
-    its permission to run back."""
+    """Give the copy of a file the time of its original `path`, which `make` compares, and make it writable.
+
+    A zip may lose the permission to execute, so scripts and Linux executables get it back. A script from Windows also
+    loses its CRLF line ends and its byte order mark, with which a shell cannot run it.
+    """
     shutil.copystat(path, copy)
     with path.open("rb") as file:
         first_bytes = file.read(4)

@@ -1,6 +1,8 @@
 """Deadlines that do not count the time that a program spends waiting for a CPU.
 
-Linux measures this wait for each thread. Every `SAMPLE_SECONDS`, deadlines are extended by the longest wait.
+On a busy computer, a correct program may answer late, and must not fail its check for that. A *meter* adds up the time
+that was lost, and each deadline is extended by it. There are two meters. `QueueMeter` reads from Linux how long each
+thread has waited for a CPU. Where that is impossible, `StallMeter` estimates it from how late its own thread wakes up.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from coreto.tools.check.programs.limits import process_files
 SAMPLE_SECONDS = 0.25
 """Seconds between two measurements of the threads."""
 EXTENSION_MAX = 300.0
-"""A wait is extended by at most this many seconds, plus three times its length."""
+"""The computer is too busy for a verdict if a deadline was extended by this many seconds, plus 3 times its length."""
 
 
 class TooSlowError(Exception):
@@ -36,7 +38,7 @@ class CpuDeadline(Deadline):
 
 
 class QueueMeter(StallMeter):
-    """Measures how long the threads of a check wait for a CPU."""
+    """Measures how long the threads of a check wait for a CPU. Each sample adds the longest wait of any one thread."""
 
     @property
     def extension(self) -> float:
@@ -54,8 +56,8 @@ class QueueMeter(StallMeter):
 
 
 def make_meter(*, enclosed: bool) -> StallMeter:
-    """Return an object that measures how much time one check loses because the computer is busy. `enclosed` means that
-    the checker can see only the processes of this check."""
+    """Return the meter for one check. `QueueMeter` looks at all visible processes, so it needs an enclosed check, which
+    sees only its own. It also needs a kernel that reports the waits."""
     return QueueMeter() if enclosed and any(waited for _thread, waited in _cpu_waits()) else StallMeter()
 
 

@@ -37,7 +37,9 @@ def build_program(recipe: Recipe, job: CheckJob, scratch: Path, meter: StallMete
     """Run a recipe's build in a copy of its folder, and return the recipe for that copy. Raise `CommandError` if the
     build fails.
 
-    A build is enclosed like a program, but it has the computer's network, from which it fetches libraries.
+    The copy is made in `recipe.built` if several checks share the build, and else in `scratch`. A copy that exists
+    there has been built already. A build is enclosed like a program, but it has the computer's network, from which it
+    fetches libraries.
     """
     if not recipe.build:
         return recipe
@@ -79,8 +81,9 @@ class ProgramLauncher:
     ) -> Program:
         """Start a program; raise `CommandError` or `EnclosureError` if that is impossible.
 
-        `copy` is the number of a server's copy. Programs with the same `disk` share their files; by default, these are
-        the programs on the same `host`.
+        `name` is its name in the record, and `host` its host name. `copy` is the number of a server's copy, or 0 for
+        another program. `disk` names its root folder, by default after `host`. That folder is made only once, so a
+        restarted program finds its files again, and programs with the same `disk` share them.
         """
         root = self._folder / (disk or host)
         if not root.exists():
@@ -112,7 +115,8 @@ def _launch(
     libraries: Path | None,
     source: str,
 ) -> Launch:
-    """Return what is needed to start a command, in the sandbox or without one. `source` is the original folder."""
+    """Return what is needed to start a command, in the sandbox or without one. `source` is the folder from which the
+    program was copied, and `libraries` the one in which its build installs libraries."""
     (root / "tmp").mkdir(exist_ok=True)
     if sandbox is None:
         base_environment = program_environment(str(root / "tmp"), str(libraries or ""))
@@ -121,6 +125,7 @@ def _launch(
     environment = {**base_environment, **variables, "PWD": f"/{APP}" if sandbox else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
     python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
-    # The sandbox keeps every path visible that one of these texts names.
+    # The sandbox replaces folders such as `/tmp` by the program's own. A path in such a folder stays visible if one of
+    # these texts names it.
     texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
     return Launch(runnable_command(command, root / APP, environment), root, environment, sandbox, texts_with_paths)

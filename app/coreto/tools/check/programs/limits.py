@@ -1,7 +1,8 @@
-"""Limits the memory, the number of processes and the running time of a program.
+"""Limits the memory, the number of processes and the running time of a student's program during its check.
 
-Several times a second, the processes of a program are counted, and their memory is added up. The address space is not
-limited, because Java and Node reserve far more of it than they use. On Windows, a job object does all this.
+Several times a second, the processes of a program are counted, and their resident memory is added up. The address space
+is not limited, because Java and Node reserve far more of it than they use. On Windows, a job object limits the memory
+and the processes.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ POLL_SECONDS_PS = 0.5
 KILL_SECONDS = 10.0
 """Maximum time for killing all processes."""
 KILL_PAUSE_SECONDS = 0.01
-"""Seconds between two attempts."""
+"""Seconds between two attempts to kill them."""
 MIB = 1024 * 1024
 
 
@@ -68,7 +69,7 @@ class ProcessTree:
         self._lock = threading.Lock()
         self._is_closed = threading.Event()
         self._job: _WindowsJob | None = None
-        # Started now, because the program may use up all threads.
+        # This thread is started before the program, which may use up all the threads that the system allows.
         threading.Thread(target=self._watch, name="coreto-limits", daemon=True).start()
 
     def follow(self, process: subprocess.Popen[bytes]) -> None:
@@ -82,7 +83,7 @@ class ProcessTree:
     def close(self) -> None:
         """Stop watching."""
         self._is_closed.set()
-        self._has_started.set()
+        self._has_started.set()  # lets `_watch` end if no process was ever started
         if self._job is not None:
             self._job.close()
 
@@ -108,7 +109,8 @@ class ProcessTree:
             killed_pids.update(process.pid for process in members)
             self._is_closed.wait(KILL_PAUSE_SECONDS)  # a process may have started another before it was paused
         for pid in killed_pids - {self._process.pid if self._process else 0}:
-            with contextlib.suppress(OSError):  # in its own namespace, the checker inherits orphans
+            # An enclosed checker is process 1 of its namespace, so it becomes the parent of orphans and must reap them.
+            with contextlib.suppress(OSError):
                 os.waitpid(pid, os.WNOHANG)
 
     def _watch(self) -> None:
@@ -133,12 +135,13 @@ class ProcessTree:
         return ""
 
     def is_running(self) -> bool:
-        """Whether Linux lists a thread of the tree as running."""
+        """Whether a thread of the tree runs or waits for a CPU (state R), or waits for a disk (D). Only for Linux."""
         stats = (stat for process in self.members() for _id, stat in process_files(f"/proc/{process.pid}/task", "stat"))
         return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
 
     def members(self) -> list[ProcessInfo]:
-        """Return the processes of the tree, including those whose parent has exited."""
+        """Return the processes of the tree. A process whose parent has exited is still found: it was seen earlier, or
+        it is in the session that the program was started in, whose id is the pid of the first process."""
         table = {process.pid: process for process in process_table()}
         session = self._process.pid if self._process else -1
         with self._lock:
@@ -223,6 +226,7 @@ class _WindowsJob:
         ]
         structure: Any = type("ExtendedLimits", (ctypes.Structure,), {"_fields_": fields})
         job_limits = structure(flags=flags, processes=limits.processes, job_memory=limits.memory_mib * MIB)
+        # 9 is JobObjectExtendedLimitInformation.
         self._kernel.SetInformationJobObject(self._handle, 9, ctypes.byref(job_limits), ctypes.sizeof(job_limits))
         self._kernel.AssignProcessToJobObject(self._handle, ctypes.c_void_p(int(process._handle)))  # type: ignore[attr-defined]
 

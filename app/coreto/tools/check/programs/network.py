@@ -1,11 +1,17 @@
 """The network of an enclosed check: hosts for the copies of a server, names for all hosts, and a view of the packets.
 
 Programs of students are written for a compose file: each server has a host of its own, and finds the others by name. So
-the checker's namespace gets a bridge, and each copy of a server gets a namespace on that bridge. A name server answers
-every question: `server-2` is the second copy, and any other name is the checker.
+the checker's namespace gets a bridge, a virtual switch named `hub`, and each copy of a server gets a namespace on that
+bridge. A DNS server in the checker answers for every name:
 
-The assignment fixes no port for the broker or the reference. Their names have separate addresses, so the first packet
-to an unknown port shows which of them a program wants.
+    10.77.0.2     `broker` and similar names         these three are all addresses of the checker
+    10.77.0.3     `reference` and similar names
+    10.77.0.1     any other name
+    10.77.0.12    `server-2`, the second copy
+
+The assignment fixes no port for the broker or the reference. Because their addresses differ, the first packet to an
+unknown port shows which of them a program wants. Without the program `ip` there is no bridge: the checker then uses
+127.0.0.1 to 127.0.0.3, and all copies share its host.
 """
 
 from __future__ import annotations
@@ -34,6 +40,7 @@ from coreto.tools.check.programs.sandbox import NETWORK, in_own_thread, leave_na
 IP_SECONDS = 60.0
 """Maximum run time of the program `ip`."""
 NAMES_MAX = 1000
+"""Maximum size of `looked_up_names`."""
 FIRST_COPY = 10
 """The address of copy n ends in this + n."""
 
@@ -44,6 +51,7 @@ _ROLES: dict[ServiceRole, tuple[int, re.Pattern[str]]] = {
 }
 """The last number of each role's address, and the names that programs give the role."""
 _COPY = re.compile(rf"(?:{WORDS['server host']})[a-z]*[-_.]?0*(\d)$")
+"""Matches the host name of a copy, such as `server-2` or `servidor02`; the group is its number."""
 _SET_FLAGS = 0x8914  # SIOCSIFFLAGS
 _UP = 0x41  # IFF_UP | IFF_RUNNING
 _ALL_PROTOCOLS = 3  # ETH_P_ALL
@@ -51,11 +59,12 @@ _IPV4 = 0x0800  # ETH_P_IP
 _OUTGOING = 4  # PACKET_OUTGOING
 _FORCE_BUFFER = 33  # SO_RCVBUFFORCE
 _BUFFER_BYTES = 4_000_000
-_LISTENING = "0A"
+_LISTENING = "0A"  # the state LISTEN in /proc/net/tcp
 
 
 class TcpSegment(NamedTuple):
-    """A TCP segment."""
+    """A TCP segment. `source` and `target` are IP addresses, `port` is the target's, and `is_opening` is true for the
+    first segment of a connection (SYN)."""
 
     source: str
     target: str
@@ -74,7 +83,8 @@ class CheckNetwork:
         leave_namespaces(NETWORK)
         _bring_up_loopback()
         addresses = [f"addr add 10.77.0.{number}/24 dev hub" for number in (1, 2, 3)]
-        # Without an address of its own, the bridge changes it when a copy joins, and the others lose it for seconds.
+        # The bridge gets a fixed MAC address. Otherwise it would change that address when a copy joins, and the other
+        # copies could not reach the checker for seconds.
         self.has_hosts = _run_ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
         """Whether copies can have hosts of their own. That takes the program `ip` (iproute2)."""
         self._prefix = "10.77.0." if self.has_hosts else "127.0.0."
@@ -99,8 +109,8 @@ class CheckNetwork:
         return f"{self._prefix}{FIRST_COPY + number}" if self.uses_separate_hosts else LOOPBACK
 
     def is_with_reference(self, packet: TcpSegment, ports: Collection[int]) -> bool:
-        """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. A copy with a host
-        of its own may listen at these ports too."""
+        """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. The port alone does
+        not show that, because a copy with a host of its own may listen at these ports too."""
         checker_addresses = LOOPBACK, f"{self._prefix}1", self.address("broker")
         endpoints = (packet.source, packet.source_port), (packet.target, packet.port)
         return any(
@@ -125,6 +135,7 @@ class CheckNetwork:
             _bring_up_loopback()
             address = f"addr add {self._prefix}{FIRST_COPY + number}/24 dev eth0"
             route = f"route add default via {self._prefix}1"
+            # A veth pair is a virtual cable. `netns 1` puts its other end into the network of process 1, the checker.
             _run_ip(f"link add eth0 type veth peer name copy{number} netns 1", address, "link set eth0 up", route)
             return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
@@ -142,6 +153,7 @@ class CheckNetwork:
         if self.copies and (match := _COPY.search(name)):
             return [self.address_of_copy(int(match[1]))]
         role = next((role for role, (_number, name_pattern) in _ROLES.items() if name_pattern.search(name)), None)
+        # Compose resolves a service's name to all its replicas, so `server` without a number stands for all copies.
         if role == "broker" and self.copies and "serv" in name and "broker" not in name:
             return [self.address_of_copy(number) for number in range(1, self.copies + 1)]
         return [self.address(role) if role else f"{self._prefix}1"]
@@ -170,6 +182,7 @@ class CheckNetwork:
         reader = wire.Network(self._on_segment, lambda *_lookup: None, Counter())
         while True:
             raw, (device, protocol, direction, *_rest) = packets.recvfrom(70_000)
+            # Linux also reports a packet when it leaves a device, and again on the bridge. Only its arrival counts.
             if protocol == _IPV4 and direction != _OUTGOING and device != "hub":
                 reader.on_packet(0.0, wire.RAW_IP, raw)
 

@@ -1,6 +1,8 @@
 """Operates a student's chat client during its check: types lines, and reads its output.
 
-A step names a `Goal`, such as "write", and a condition on the record that shows when it is reached.
+The steps in `client_steps` use an `Operator`. They name a `Goal`, such as "write", and a condition on the record that
+shows when it is reached. `TypingOperator` decides when the client waits for input, and its `Typist` chooses the line.
+With `--by-hand`, a person does this instead (`PersonOperator` in `cli`).
 """
 
 from __future__ import annotations
@@ -46,7 +48,8 @@ class Operator(Protocol):
     def operate_until(
         self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
     ) -> bool:
-        """Operate the client until `is_reached` returns a true value; return False if that takes too long."""
+        """Operate the client until `is_reached` returns a true value; return False if that takes longer than `seconds`.
+        `text` is the message to send, or the name of the channel to create."""
 
     def failure_reason(self) -> str:
         """Return the reason why the check cannot continue."""
@@ -104,6 +107,7 @@ class TypingOperator:
                 return True
             if not self._waits_for_input(prints_nothing=typed_lines > 0 and not program.screen):
                 question_deadline = None
+            # `record` may be older than the client's silence, so look again before typing a line too many.
             elif not is_reached(self._recorder.snapshot()):
                 answer = self._typist.reply(program.screen, goal, text) if typed_lines < INPUTS_MAX else None
                 if answer is not None:
@@ -160,8 +164,8 @@ class TypingOperator:
         )
 
     def _waits_for_input(self, *, prints_nothing: bool) -> bool:
-        """Whether the client has been quiet and idle for long enough. `prints_nothing`: it showed nothing after the
-        last typed line, so only a longer silence counts."""
+        """Whether the client probably waits for a line. It is *quiet* if it prints nothing, and *idle* if none of its
+        threads runs. `prints_nothing`: it showed nothing after the last typed line, so only a longer silence counts."""
         program = self._program
         if prints_nothing:
             return program.is_quiet(SILENT_SECONDS) and program.is_idle()

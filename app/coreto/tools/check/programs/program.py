@@ -1,7 +1,7 @@
-"""Runs the program under test in its own terminal, with limits.
+"""Runs one student's program for the checker: starts it with limits, types into it, and records its output and exit.
 
-On Linux and macOS, the program gets a pseudo-terminal, so that it prints without delay and shows its prompts. On
-Windows, the program gets pipes.
+On Linux and macOS, the program gets a pseudo-terminal. With a pipe, many languages would keep the output in a buffer,
+and the checker would not see the prompts. On Windows, the program gets pipes.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ COLUMNS = 200
 """Size of the terminal."""
 
 _ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
-"""Matches a line that names an error. Node.js, Java and Go print other lines after it."""
+"""Matches a line that names an error. That need not be the last line: Node.js, Java and Go print others after it."""
 _ENVIRONMENT_ERROR = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
     r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
@@ -75,6 +75,7 @@ class Program:
         self._recorder = recorder
         self._was_stopped_by_checker = False
         """Whether the checker killed the program on purpose."""
+        # Both threads are started before the program, which may use up all the threads that the system allows.
         self._has_started = threading.Event()
         self._tree = ProcessTree(limits, self._stop_for, lambda: recorder.machine_time)
         self._reader = threading.Thread(target=self._read, name=f"coreto-read-{name}", daemon=True)
@@ -116,7 +117,8 @@ class Program:
         return self.exceeded_limit or self._exit_description()
 
     def is_idle(self) -> bool:
-        """Whether all output has been read, and no thread of the program runs or waits for a processor."""
+        """Whether all output has been read, and no thread of the program runs or waits for a processor. Only Linux
+        shows that; on other systems, a program always counts as idle."""
         if sys.platform != "linux":
             return True
         return not select.select([self._output], [], [], 0)[0] and not self._tree.is_running()
@@ -126,6 +128,7 @@ class Program:
         return time.monotonic() - self.printed_at >= seconds
 
     def type(self, text: str) -> None:
+        """Type a line and press Enter. `screen` then starts empty."""
         self._recorder.add(TypedLine(time=0.0, program=self.name, text=text))
         self.screen = ""
         self.printed_at = time.monotonic()
@@ -157,6 +160,7 @@ class Program:
                 stream.close()
 
     def _stop_for(self, reason: str) -> None:
+        """Kill the program because it has exceeded a limit."""
         self.exceeded_limit = reason
         self._recorder.add(Exited(time=0.0, program=self.name, reason=reason, is_check_at_fault=True))
         self._tree.kill()
@@ -196,7 +200,8 @@ def last_error(screen: str) -> str:
 
 
 def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:
-    """Start the process from this thread; return it with the streams for its input and its output."""
+    """Start the process; return it with the streams for its input and its output. The calling thread enters the sandbox
+    and cannot leave it, so call this only through `in_own_thread`."""
     if launch.sandbox is not None:
         enter_sandbox(launch.sandbox, launch.texts_with_paths)
     command = launch.command
@@ -216,7 +221,7 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
 
     controller, terminal = os.openpty()
     mode = termios.tcgetattr(terminal)
-    mode[3] &= ~termios.ECHO  # the local modes
+    mode[3] &= ~termios.ECHO  # index 3 has the local modes; without echo, typed text is not taken for output
     termios.tcsetattr(terminal, termios.TCSANOW, mode)
     termios.tcsetwinsize(terminal, (ROWS, COLUMNS))
     try:

@@ -1,7 +1,9 @@
-"""The record of a running check, and the waits for entries in it.
+"""Writes the `ProgramRecord` of a running check, and lets the steps wait for entries in it.
 
 Steps and relays add entries from several threads; a step then waits until a condition holds on a snapshot. Waits do not
-count the time that a busy computer has stalled the programs.
+count the time that a busy computer has stalled the programs (see `cpu_deadlines`).
+
+The user's `--patience` multiplies the length of waits, through `scaled_timeout` and `extended_timeout`.
 """
 
 from __future__ import annotations
@@ -37,7 +39,8 @@ ENTRIES_MAX = 50_000
 WAIT_MIN = 4.0
 """However small `--patience` is, a wait is not shortened below this many seconds."""
 LASTING_ACTIONS = ("started", "copy")
-"""Actions that stay true if their step is repeated."""
+"""The actions that `drop_step` keeps. They say that a client or a copy was started, which stays true if the step is
+repeated."""
 
 
 class _StepStart(NamedTuple):
@@ -54,10 +57,9 @@ class CheckRecorder:
     """The record of a check, written by several threads."""
 
     def __init__(self, meter: StallMeter, timeout_factor: float = 1.0, *, keeps_output: bool = True) -> None:
-        """`timeout_factor` is the factor for `scaled_timeout`. `keeps_output`: whether the rules need what programs
-        print."""
+        """`timeout_factor` is the value of `--patience`. `keeps_output`: whether the rules need what programs print."""
         self.on_poll: Callable[[], None] = lambda: None
-        """Called again and again during every wait."""
+        """Called again and again during every wait. The stand-in broker has no thread, and passes on messages here."""
         self._timeout_factor = timeout_factor
         self._keeps_output = keeps_output
         self._meter = meter
@@ -73,7 +75,8 @@ class CheckRecorder:
         return time.monotonic() - self._started_at
 
     def add(self, entry: AnyEntry) -> None:
-        """Add an entry to the record, with the current time."""
+        """Add an entry to the record, with the current time. A full record still takes actions and exits, which say why
+        the check has ended."""
         if isinstance(entry, PrintedText) and not self._keeps_output:
             return
         with self._lock:
@@ -114,7 +117,8 @@ class CheckRecorder:
         self._step_start = _StepStart(len(self._entries), self.now, self._meter.seconds)
 
     def drop_step(self) -> None:
-        """Remove what the checker has concluded in the current step. The messages stay: they were really sent."""
+        """Remove the actions of the current step, before it is repeated or given up. The messages stay: they were
+        really sent."""
         with self._lock:
             first = self._step_start.entry_count
             self._entries[first:] = [
@@ -151,7 +155,8 @@ class CheckRecorder:
             time.sleep(min(POLL_SECONDS + (self.now - started_at) / 20, POLL_SECONDS_MAX))
 
     def scaled_timeout(self, seconds: float) -> float:
-        """Return the length of a wait that the assignment leaves open."""
+        """Return a wait multiplied by `--patience`, for something that the assignment sets no time for, such as an
+        election."""
         return max(min(seconds, WAIT_MIN), seconds * self._timeout_factor)
 
     def extended_timeout(self, seconds: float) -> float:

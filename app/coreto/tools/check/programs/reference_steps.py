@@ -1,7 +1,11 @@
 """The steps for checking a student's reference.
 
-The checker registers two servers, interrupts the heartbeats of one, and sends malformed requests. The rules R1 to R4 in
-`rules/reference_rules.py` judge the actions that it records.
+The checker registers two servers, interrupts the heartbeats of one, and sends malformed requests. The rules in
+`rules/reference_rules.py` judge the actions of `server_calls`, and these:
+
+    ranked           the server `name` asked for its rank, and got a reply
+    list             a list of servers, which should have the names in `there`
+    never removed    a server without heartbeats was still listed at the end of the wait
 """
 
 from __future__ import annotations
@@ -32,10 +36,11 @@ class ReferenceSteps:
 
     def steps(self) -> Iterator[CheckStep]:
         yield CheckStep(self._register)
-        yield CheckStep(self._interrupt_heartbeats, {"R2"}, tries=1)
-        yield CheckStep(lambda: self._reference.send_invalid_requests("rank"), {"R3"})
+        yield CheckStep(self._interrupt_heartbeats, {"R2"}, tries=1)  # R2: the list has just the live servers
+        yield CheckStep(lambda: self._reference.send_invalid_requests("rank"), {"R3"})  # R3: every request is answered
 
     def _register(self) -> None:
+        """Ask for the ranks of two servers. The first asks again, to show whether a server keeps its rank."""
         reference = self._reference
         if not reference.ask_until_accepted("rank", user=FIRST_SERVER):
             raise StuckError(_("The reference did not accept 'rank'."))
@@ -67,14 +72,15 @@ class ReferenceSteps:
             self._expect(FIRST_SERVER, SECOND_SERVER)
 
     def _expect(self, *names: str) -> bool:
-        """Send heartbeats and ask for the list; return whether it has all these names."""
+        """Send heartbeats for these servers, and record the list that follows; return whether it has all of them."""
         for attempt in range(LIST_ATTEMPTS):
             for name in names:
-                if attempt:  # a stalled checker may have missed the reference's deadline
+                if attempt:  # if the checker was stalled, the reference may rightly have removed the server
                     self._reference.ask("rank", user=name)
                 self._reference.ask("heartbeat", user=name)
             if is_complete := set(names) <= set(self._names()):
                 break
+        # `last_exchange` is `(request,)` or `(request, reply)`. Only the reply is the evidence.
         if len(self._reference.sender.last_exchange) > 1:
             self._recorder.record_action("list", self._reference.sender.last_exchange[1:], there=",".join(names))
         return is_complete

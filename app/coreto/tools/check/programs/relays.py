@@ -37,12 +37,17 @@ CLOCK_LEAD = 100_000
 
 
 class Interference:
-    """What the taps do to the next messages. Each fault is injected once."""
+    """What the taps do to the next messages. A step sets a field, and a tap reads it in its own thread.
+
+    The tap resets `hides_channels`, `refuse_next`, `withhold_next` and `drop` once it has acted on them. `repeat` and
+    `lead` hold the token of one test message, so they too act only on that message.
+    """
 
     def __init__(self, dialect: Dialect = PLAIN, *, translates: bool = True) -> None:
         self.dialect = dialect
         self.translates = translates
-        """False if the client must get along with the server as both are."""
+        """Whether the tap may translate the client's names for services and fields. False in the check of a pair, where
+        client and server must understand each other without help."""
         self.incarnation = 0
         """How often the client was started."""
         self.hides_channels = False
@@ -80,6 +85,7 @@ class RequestTap(Worker):
         self._channel_creator = b""
         """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
         self._shape = Shape()
+        """How the request of `_channel_creator` was written, so that the changed reply is written in the same way."""
 
     def open(self) -> None:
         self._frontend = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
@@ -98,8 +104,8 @@ class RequestTap(Worker):
             self._reply(route, reply)
 
     def _with_clock_ahead(self, reply: bytes) -> bytes:
-        """Raise the Lamport value of a reply. A bot gets this reply once, so its next request must show whether it
-        has read the value."""
+        """Add `CLOCK_LEAD` to the Lamport value of the reply to a bot's `channel`. A bot gets such a reply only once,
+        so the value must be high enough for its very next request to show whether it has adopted it."""
         self._channel_creator = b""
         service, data = read_reply(reply)
         if not isinstance(data.get("clock"), int):
@@ -128,7 +134,7 @@ class RequestTap(Worker):
         )
         if interference.hides_channels and service == "channel":
             interference.hides_channels = False
-            if interference.translates:  # the server is ours
+            if interference.translates:  # so the server is Coreto's, whose reply `_with_clock_ahead` can read
                 self._channel_creator = frames[0]
                 self._shape = read(translated).shape
         if is_withheld:
@@ -149,7 +155,7 @@ class RequestTap(Worker):
         if service == "channels" and interference.hides_channels:
             return {"channels": [], "users": []}
         if service and service not in READERS and interference.translates:
-            return {"status": "sucesso"}  # a service that the group has added, and that its own server knows
+            return {"status": "sucesso"}  # the group has added this service, so Coreto's server would refuse it
         return None
 
     def _reply(self, route: Frames, raw: bytes) -> None:
@@ -189,7 +195,7 @@ class PublicationTap(Worker):
 
     def open(self) -> None:
         self._frontend = self.listen(bound_socket(self._context, zmq.XPUB, self._binds, "--base-port"))
-        self._frontend.xpub_verboser = 1
+        self._frontend.xpub_verboser = 1  # report every subscription and its end, also repeated ones
         self._backend = self.listen(connected_socket(self._context, zmq.SUB, self._address))
         self._backend.subscribe(b"")
 

@@ -1,4 +1,8 @@
-"""The description of a check (`CheckJob`), and its result (`CheckReport`)."""
+"""The input and the result of the check of one program: `CheckJob` and `CheckReport`.
+
+Both pass as JSON between the command and the checker's process (see `runner`), and reports are saved. Where a field was
+renamed, `name=` keeps its stored key.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from coreto.tools.check.rules.server_rules import SERVER_RULES
 from coreto.wire.dialect import PLAIN, Dialect
 
 Kind = Literal["client", "server", "reference", "pair", "build"]
-"""A job of the kind `build` only builds its program."""
+"""What is checked. A `pair` is one group's client with another's server, and `build` only builds its program."""
 DEFAULT_EDITION = "2025"
 RULES: dict[Kind, tuple[ProgramRule, ...]] = {
     "client": CLIENT_RULES,
@@ -32,14 +36,14 @@ ALL_RULES = {
     for rules in (CLIENT_RULES, SERVER_RULES, REFERENCE_RULES)
     for rule in sorted(rules, key=lambda rule: int(rule.number[1:]))
 }
-"""Every rule by its number."""
+"""Every rule for a single program, by its number."""
 
 
 class Recipe(msgspec.Struct, frozen=True):
     """How to run one program of a group."""
 
     run: tuple[str, ...]
-    """The command, with its placeholders filled in."""
+    """The command. It may contain placeholders such as `{port}`, which are filled in at each start."""
     folder: str = "."
     env: dict[str, str] = {}
     type: tuple[tuple[str, ...], ...] = ()
@@ -58,7 +62,9 @@ class CheckJob(msgspec.Struct, frozen=True):
     server: Recipe | None = None
     """For a pair: the server that the client uses."""
     copies: int = 3
+    """For a server: how many instances of it run together."""
     seed: int = 1
+    """Determines the names of users and channels, so that a check can be repeated."""
     only: tuple[str, ...] = ()
     """The numbers of the rules to judge. If there are none, all rules are judged."""
     language: str = "en"
@@ -99,7 +105,8 @@ class CheckReport(msgspec.Struct, frozen=True):
 
 
 def exit_status(reports: Iterable[CheckReport]) -> int:
-    """Return 1 if a rule is broken; else 3 if a program or a rule has no verdict, or there is no report; else 0."""
+    """Return the command's exit status: 1 if a rule is broken; else 3 if a program or a rule has no verdict, or there
+    is no report; else 0."""
     reports = list(reports)
     if any(report.count("wrong") for report in reports):
         return 1

@@ -38,7 +38,7 @@ class RequestStyle(NamedTuple):
 
     encoding: Encoding = "msgpack"
     timestamp: TimestampKind = "float"
-    """The assignment leaves its type open, and a program in Go or Java reads only one."""
+    """The type of `timestamp`. The assignment leaves it open, and a program in Go or Java accepts only one type."""
     synonyms: bool = False
     """Whether each field is also sent under the names that other programs use."""
 
@@ -83,8 +83,11 @@ class RequestSender:
         return len(self.last_exchange) == 1
 
     def ask(self, service: str, /, *, jump: int = 0, **data: object) -> DecodedFrame | None:
-        """Send a request whose Lamport timestamp is `jump` higher than required; return the reply, or None if none
-        arrives in time."""
+        """Send a request; return the reply, or None if none arrives in time.
+
+        The Lamport clock rises by 1 plus `jump`. A large jump puts it ahead of the program's clock, so that the reply
+        shows whether the program adopts the received value.
+        """
         self.clock += 1 + jump
         seconds = 2 * REPLY_SECONDS if self.is_fresh else REPLY_SECONDS
         self.is_fresh = False

@@ -1,4 +1,4 @@
-"""Starts the checker in its own process, isolated from the rest of the computer if possible.
+"""Starts the check of one program in a process of its own, isolated from the rest of the computer if possible.
 
 `run_enclosed` writes the job into a temporary folder, and starts Coreto again, in Linux namespaces where the system
 allows it. That process calls `run_prepared`, which leaves the report in the same folder.
@@ -25,13 +25,15 @@ TIME_LIMIT_FACTOR = 6.0
 
 
 def run_enclosed(job: CheckJob) -> CheckReport:
-    """Run a check and return its report. This function never raises an error."""
+    """Run a check and return its report. If the checker's process fails or takes too long, the report has the reason in
+    `error_text`."""
     command_prefix = enclosing_command()
     job = msgspec.structs.replace(job, enclosed=bool(command_prefix))
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
         (folder / JOB_FILE).write_bytes(msgspec.json.encode(job))
         limit = job.limits.seconds * TIME_LIMIT_FACTOR
+        # The word `client` only selects a command that takes `--prepared`. The kind of check is in the job's file.
         finished = run_child(["check", "client", "--prepared", name], limit, before=command_prefix)
         if finished is None:
             return CheckReport(

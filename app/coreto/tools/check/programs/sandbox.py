@@ -2,7 +2,7 @@
 
 The program `unshare` (util-linux) starts the checker in its own namespaces. When the checker exits, the kernel kills
 all processes in its PID namespace. Each program then gets what it would get in a container: its own host name, and a
-root folder in which it can write.
+root folder in which it can write. The folders of this computer, such as `/usr`, appear in that root as read-only.
 
 Linux keeps namespaces and capabilities for each thread. So a short-lived thread prepares them and starts the program,
 and the checker's other threads stay as they are.
@@ -30,12 +30,13 @@ from coreto.texts import _
 TASKS_MAX = 2000
 """Maximum number of threads in the whole check, as a protection against fork bombs."""
 TRY_SECONDS = 30.0
+"""Maximum wait for the trial of `unshare`."""
 APP = "app"
 """The folder in a program's root with its own files."""
 LIBRARIES = ".libraries"
 """The folder in a program's root with the libraries that its build has installed."""
 WRITABLE = ("data", "tmp", "var/tmp", "var/log", "var/data", "usr/src/app")
-"""Folders that are the program's own even if this computer has them too."""
+"""Folders that programs usually write to. Each program gets its own, which hide those of this computer."""
 # The flags of unshare(2).
 MOUNTS = 0x20000  # CLONE_NEWNS
 HOST_NAME = 0x4000000  # CLONE_NEWUTS
@@ -59,8 +60,8 @@ _READ_ONLY = 1  # MOUNT_ATTR_RDONLY
 _DROP_CAPABILITY = 24  # PR_CAPBSET_DROP
 _CAPABILITIES_MAX = 64
 _KEPT_CAPABILITIES = frozenset({0, 1, 3, 4, 5, 6, 7, 10})
-"""What root can still do: own, read and signal anything that it sees, change its user, and bind low ports. It cannot
-mount, and it cannot set the clock, which a student's Berkeley algorithm may try."""
+"""The capabilities that a program keeps: it may own, read and signal anything that it sees, change its user, and bind
+low ports. It cannot mount, and it cannot set the clock, which a student's Berkeley algorithm may try."""
 
 Result = TypeVar("Result")
 
@@ -78,6 +79,7 @@ class Sandbox(NamedTuple):
     files: dict[str, str]
     """The program's own version of some files of the system, by path."""
     libraries: Path | None = None
+    """The libraries that the program's build has installed, if it had one."""
     network: int | None = None
     """A file descriptor of the program's network namespace, or None for the checker's."""
 
@@ -136,11 +138,13 @@ def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
     if sandbox.network is not None:
         _call("setns", sandbox.network, NETWORK)
     _call("sethostname", sandbox.host.encode(), len(sandbox.host.encode()))
+    # The following mounts must not spread to other namespaces.
     _call("mount", None, b"/", None, _PRIVATE | _WITH_SUBMOUNTS, None)
     root = sandbox.root
     writable_folders = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
     for folder in (*writable_folders.values(), root / LIBRARIES, root / ".etc", root / ".shm"):
         folder.mkdir(exist_ok=True)
+    # Show the computer's folders in the new root, and then mount the program's own on top of them.
     for entry in Path("/").iterdir():
         if entry.name not in (APP, *WRITABLE):
             _mount_read_only(entry, root / entry.name)
@@ -157,6 +161,7 @@ def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
         raise AssertionError("only Linux has namespaces")
     os.chroot(root)
     os.chdir("/")
+    # The real `/etc` is read-only, so each replacement is written elsewhere and mounted over the real file.
     for name, text in sandbox.files.items():
         replacement = Path("/.etc", Path(name).name)
         replacement.write_text(text, "utf-8")
@@ -167,13 +172,16 @@ def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
 
 
 def _require_enclosure() -> None:
-    """Only the first process of a PID namespace has the id 1, and `/proc` shows this only if it was mounted anew."""
+    """Raise `EnclosureError` unless this process is the first of its own PID namespace, as `enclosing_command` starts
+    it. Its id is then 1, and `/proc/self` shows that id only if `/proc` was mounted anew for the namespace."""
     if sys.platform != "linux" or os.getpid() != 1 or Path("/proc/self").readlink() != Path("1"):
         reason = _("the checker is not in namespaces of its own")
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
 
 
 def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
+    """Return the existing paths that these texts name directly below a folder which the sandbox hides. For the text
+    `/tmp/env/bin/python`, that is `/tmp/env`."""
     pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
     return sorted(
         {path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()}
@@ -191,7 +199,7 @@ def _mount_read_only(source: Path, target: Path) -> None:
     elif not target.exists():
         target.touch()
     _bind(source, target, _WITH_SUBMOUNTS)
-    change = (ctypes.c_uint64 * 4)(_READ_ONLY, 0, 0, 0)
+    change = (ctypes.c_uint64 * 4)(_READ_ONLY, 0, 0, 0)  # struct mount_attr; its first field has the flags to set
     arguments = (
         _CURRENT_FOLDER,
         os.fsencode(target),
@@ -207,6 +215,7 @@ def _bind(source: Path, target: Path, flags: int = 0) -> None:
 
 
 def _call(name: str, *arguments: object) -> None:
+    """Call a function of the C library; raise `EnclosureError` if it fails."""
     if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) != 0:
         reason = f"{name}: {os.strerror(ctypes.get_errno())}"
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
@@ -223,6 +232,7 @@ def _limit_tasks() -> bool:
         return False
     import resource
 
+    # In a user namespace, every user appears as root. The second number of `uid_map` is the real user's id.
     is_root = Path("/proc/self/uid_map").read_text().split()[1] == "0"
     with contextlib.suppress(OSError, ValueError):
         if not is_root and _kernel_version() >= _USER_LIMIT_FROM:

@@ -127,7 +127,8 @@ class ProgramCaller:
         return False
 
     def send_invalid_requests(self, service: str) -> None:
-        """Send requests that make no sense, and record the first one without a reply. `service` needs some fields."""
+        """Send requests that make no sense, and record the first one without a reply: an unknown service, `service`
+        without its required fields, and bytes that cannot be decoded."""
         sender = self.sender
         for_unknown_service = sender.encode_request(_UNKNOWN_SERVICE, {}, sender.clock)
         without_fields = sender.encode_request(service, {}, sender.clock)
@@ -139,8 +140,8 @@ class ProgramCaller:
         self._recorder.record_action("disturbed")
 
     def ask_unspecified(self, raw: bytes) -> DecodedFrame | None:
-        """Send a request on which the assignment is silent; return the reply, or None if there is none. The rules for
-        valid requests do not judge the reply."""
+        """Send a request for which the assignment prescribes no reply; return the reply, or None if there is none. The
+        rules for valid requests do not judge it. A program that does not answer is killed, because it may hang."""
         if not self.is_alive:
             self.restart()
         since = self._recorder.now
@@ -174,14 +175,18 @@ class ProgramCaller:
         return _Failure(self.sender.last_exchange, {"said": error_text, "ended": exit_reason})
 
     def _try_other_styles(self, service: str, data: dict[str, object]) -> bool:
-        """Return whether the program accepts a request in any other style; keep that style only if it is needed."""
+        """Return whether the program accepts a request in any other style.
+
+        A success need not be due to the style: the program may just have finished starting. So the original style is
+        tried once more, and the new one is kept only if that fails again.
+        """
         sender = self.sender
         original_style = sender.style
         for style in original_style.alternatives():
             sender.style = style
             is_accepted = self._failure_of_request(service, data) is None
             if is_accepted:
-                sender.style = original_style  # the program may simply have become ready
+                sender.style = original_style
                 # A name that was just accepted may be refused as taken, so the second try has a new one: "ana"
                 # becomes "anab". The requests that register a name (login, channel, rank) have no other field.
                 registers_name = len(data) == 1

@@ -1,10 +1,12 @@
-"""Starts the copies of a server, on one host or on a host each.
+"""Starts the copies of a student's server for its check, on one host or on a host each (see `network`).
 
 A server that was written for a compose file needs a host of its own: its copies bind the same ports. A server that was
 written for one computer needs the opposite: it looks for the others at 127.0.0.1. So the first copy starts on its own
-host. If it then only tries to connect to its own loopback, all copies share the checker's host.
+host. If it then only tries to connect to its own loopback, it is started again, and all copies share the checker's
+host.
 
-Most servers connect to the broker. Some listen on the broker's port themselves; the checker then *dials* them.
+Most servers connect to the broker. Some listen on the broker's port themselves. The checker then *dials* them: it
+connects its stand-in broker to that port.
 """
 
 from __future__ import annotations
@@ -32,8 +34,9 @@ class CopyHooks(NamedTuple):
     """How the copies are started and reached; each function takes the number of a copy."""
 
     launch: Callable[[int, int], Program]
-    """Also takes the number of the copy whose files it uses."""
+    """Starts a copy. The second number is that of the copy whose files it uses."""
     is_connected: Callable[[int], bool]
+    """Whether a copy is connected to the broker."""
     connect: Callable[[int, str], object]
     """Connects the broker to a server that listens at this address."""
 
@@ -66,12 +69,14 @@ class ServerCopies:
         recorder = self._recorder
         is_connected = self._hooks.is_connected
         self._starting = number
+        # After a restart, the connection of the killed process must not be taken for that of the new one.
         recorder.wait(DISCONNECT_SECONDS, lambda _record: not is_connected(number))
         program = self._hooks.launch(number, 1 if self.share_files else number)
         dial_deadline = None
 
         def is_settled(_record: object) -> bool:
-            """Dial a copy that has listened for long. Return whether it is connected, has exited, or needs one host."""
+            """Return whether the copy is connected, has exited, or needs to share a host. Meanwhile, dial it once it
+            has listened on a port of the broker for `OWN_PORT_SECONDS`."""
             nonlocal dial_deadline
             if (address := self._listening_address(number, program)) and number not in self._dialled:
                 dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
@@ -111,6 +116,7 @@ class ServerCopies:
         )
 
     def _listening_address(self, number: int, program: Program) -> str:
+        """Return the address at which a copy on its own host listens on a port of the broker, or an empty string."""
         network = self.network
         if network is None or not network.uses_separate_hosts:
             return ""

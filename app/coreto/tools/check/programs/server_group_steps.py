@@ -10,6 +10,10 @@ The checker plays the broker, so it can write to one copy and read from another.
     time exchanged          `how` the copies asked each other for the time
     clock                   how far a clock was off `before` and `after` they had time to correct it
     election                the announcements after the coordinator was killed
+
+An action's `doubt` is a reason why the check itself may have caused a failure. The rule then gives no verdict.
+
+`ServerGroup` starts, stops and asks the copies, also for `server_steps`. `GroupSteps` has the steps.
 """
 
 from __future__ import annotations
@@ -47,12 +51,12 @@ CLOCK_SECONDS = 25.0
 ELECTION_SECONDS = 45.0
 """Maximum wait for a new coordinator. Many servers notice a dead one only after 20 to 35 s."""
 NOTICE_SECONDS = 5.0
-"""A copy runs at least this long before it is killed. Otherwise the others may not have noticed its start, and the one
-that still believes that it coordinates would have nothing to announce."""
+"""A copy runs at least this long before it is killed. Otherwise the others may not have noticed its start. One of them
+would then still take itself for the coordinator, and would have nothing new to announce after the kill."""
 SETTLE_SECONDS = 1.5
 """The election is over if no other name is announced for this time."""
 SETTLE_ROUNDS = 6
-"""The checker waits for that at most so often."""
+"""Maximum number of such waits."""
 CLOCK_ERROR_SECONDS = 5.0
 """Seconds by which the checker sets a server's clock ahead."""
 FILE_BYTES_MAX = 50_000_000
@@ -122,10 +126,11 @@ class ServerGroup:
             recorder.record_action("copy", name=str(number))
 
     def _start(self, number: int) -> None:
-        """Start a copy, and take the name that is then new at the reference for its name."""
+        """Start a copy. The name that then appears in the reference's list is taken to be the name of this copy."""
         reference = self.reference
         known_names = set(reference.rows) - reference.dead
         self.callers[number].restart()
+        # If no earlier copy has asked for a rank, this one will not either, so there is nothing to wait for.
         if number == 1 or known_names:
             self._recorder.wait(NAME_SECONDS, lambda _record: set(reference.rows) - reference.dead - known_names)
         self._names[number] = next(iter(set(reference.rows) - reference.dead - known_names), "")
@@ -139,6 +144,7 @@ class ServerGroup:
         return next(usual_names, self._names.get(number, ""))
 
     def stop(self, number: int, *, gently: bool = False) -> None:
+        """Kill a copy, and take it off the reference's list. With `gently`, it is first asked to exit."""
         program = self.callers[number].program
         if program is not None and gently:
             program.terminate()
@@ -172,9 +178,10 @@ class ServerGroup:
                 caller.ask(service, **fields)
 
     def keep_busy(self, seconds: float, condition: Callable[[ProgramRecord], object], *, messages: int) -> bool:
-        """Send messages to all copies until `condition` returns a true value, at first `messages` in a row to each.
+        """Send messages to all copies until `condition` returns a true value; return False if that takes too long.
 
-        Return False if that takes longer than `seconds`.
+        The assignment ties heartbeats and requests for the time to the number of client messages, so an idle server
+        may do nothing. Each copy first gets up to `messages` without a pause, and then slower ones for `seconds`.
         """
         recorder = self._recorder
         for _message in range(messages):
@@ -203,8 +210,8 @@ class ServerGroup:
         return sum(refused_connections(caller.program.pid) for caller in self.live_callers() if caller.program)
 
     def reason_for_doubt(self, refused_before: int) -> str:
-        """Return why the absence of a message proves nothing, or an empty string if it does. `refused_before` is an
-        earlier result of `refused_connections`."""
+        """Return why a message that never came may not be the server's fault, or an empty string. That is so if the
+        copies' connections were refused since `refused_before`, an earlier result of `refused_connections`."""
         if self.refused_connections() <= refused_before:
             return ""
         return _(
@@ -220,6 +227,7 @@ class GroupSteps:
         self._group = group
         self._recorder = recorder
         self._sync_interval = job.edition.numbers.sync_messages or 10
+        """A server must ask the coordinator for the time once in this many messages."""
         self._has_users = "users" in job.edition.demands
 
     # Replication.
@@ -260,7 +268,11 @@ class GroupSteps:
     def _write_and_find_gap(self, others: Sequence[int], seconds: float) -> dict[str, str]:
         """Write to the first copy, start the copies that are down, and return what one of `others` still lacks.
 
-        A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once.
+        A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once. It is
+        not repeated if a copy was down, since that copy must get the very write that it has missed.
+
+        The result has the details of an action: `missing` is "channels", "users", "messages" or empty, `copy` is the
+        copy that lacks it, and `name` the name or token that was written.
         """
         group = self._group
         recorder = self._recorder
@@ -304,7 +316,9 @@ class GroupSteps:
                 reply = caller.ask(kind)
                 if reply is None or name not in (listed_names(reply) or ()):
                     yield kind
-            elif _has_stored(first, name) and not _has_stored(caller, name):  # files may be compressed
+            # A message is looked for in the files. They may be compressed, so it counts as missing only if it can be
+            # found in the files of the first copy.
+            elif _has_stored(first, name) and not _has_stored(caller, name):
                 yield kind
 
     # Clocks.
@@ -336,7 +350,7 @@ class GroupSteps:
         rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
         rows.sort(key=lambda row: row.get("name") == coordinator)  # a follower first, and the coordinator last
         addresses = [row["addr"] for row in rows if "addr" in row]
-        if network := group.copies.network:  # the checker itself has no name server
+        if network := group.copies.network:  # the checker's own process does not use that network's DNS server
             for number in group.callers:
                 host = network.address_of_copy(number)
                 addresses = [address.replace(f"//server-{number}:", f"//{host}:") for address in addresses]
@@ -344,6 +358,7 @@ class GroupSteps:
             return
 
         def follower_lead() -> float:
+            """Return the seconds by which the follower's clock is ahead of the coordinator's."""
             follower_offset = ask_direct(group.context, addresses[0], "clock").clock_offset("time") or 0.0
             coordinator_offset = ask_direct(group.context, addresses[-1], "clock").clock_offset("time") or 0.0
             return follower_offset - coordinator_offset
@@ -369,11 +384,16 @@ class GroupSteps:
     # Election.
 
     def kill_coordinator(self) -> None:
-        """Kill the coordinator. If it is not certain which copy that is, kill every copy once."""
+        """Kill the coordinator, and record the announcements that follow.
+
+        An announcement from before the last copy started may be out of date, and there may be none at all. The
+        likeliest copies are then killed first. If nothing is announced, they are restarted, and the others are killed.
+        """
         group = self._group
         recorder = self._recorder
         group.restart_exited()
         numbers = {group.name_of(number): number for number in group.callers}
+        # Announcements name servers, so each copy must have a known name of its own.
         if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
             return
         group.register_names_everywhere()
@@ -388,6 +408,7 @@ class GroupSteps:
         # Without a known coordinator, the first and the last copy are likeliest. One copy must survive.
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
+        # Whether a second round is worth its time: the servers have shown that they have a coordinator, or are two.
         has_signs = bool(coordinator or group.sniffer.time_exchange(record)) or len(all_copies) == 2
         killed, announcements = self._kill_and_listen(victims)
         if not announcements and not is_certain and (has_signs or group.copies.network is None):
@@ -424,8 +445,8 @@ class GroupSteps:
             self._wait_for_stable_coordinator(since)
             announcements = _announcements(recorder.snapshot(), since)
             return killed, [message for message in announcements if coordinator_in(message) not in killed]
-        # Nothing named a coordinator in a known field. A publication that ends in a survivor's name may still mean
-        # that.
+        # No publication had a field such as `coordinator`. But one that ends in a survivor's name, such as the text
+        # `elected server-2`, may be an announcement in another form.
         bare_names = [
             message
             for message in recorder.snapshot().messages("proxy", sent=True)
@@ -436,7 +457,8 @@ class GroupSteps:
         return killed, bare_names[-1:]
 
     def _wait_for_stable_coordinator(self, since: float) -> None:
-        """Keep the copies busy until no other name is announced for a while."""
+        """Wait until no other name is announced for `SETTLE_SECONDS`. `since` is the time of the kill, or 0 before it.
+        After a kill, each wait begins with enough messages to make every copy ask the coordinator for the time."""
         for _round in range(SETTLE_ROUNDS):
             coordinator = self._announced_coordinator()
             round_start = self._recorder.now

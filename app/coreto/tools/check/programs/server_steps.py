@@ -1,4 +1,18 @@
-"""The steps for checking a server, as far as one copy shows them. `GroupSteps` has the steps for several copies."""
+"""The steps for checking a student's server, in their order. Those that need several copies are in `GroupSteps`.
+
+The rules in `rules/server_rules.py` and `rules/group_rules.py` judge the actions of `server_calls`, and these:
+
+    listed                       a list of users or channels, which should have `name`
+    published                    messages were accepted; their `tokens` should appear on `topic`
+    impossible                   the reply to a request that should be refused
+    listened                     the checker has waited for heartbeats
+    restarted                    all copies were stopped and started; `lost` is the kind of data that is gone, if any
+    reserved name, huge clock    a channel `servers` was accepted; the reply that followed a clock value of 2^62
+    working, asked everything,   these only say that a step was completed: `_begin`, `_ask_the_impossible` and
+    poisoned                     `_send_harmful_requests`
+
+An action's `doubt` is a reason why the check itself may have caused a failure. The rule then gives no verdict.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +49,7 @@ class ServerSteps:
         self._publishes = "publish" in job.edition.demands
 
     def steps(self) -> Iterator[CheckStep]:
+        """Yield the steps, each with the rules that need it. `coreto check list` describes the rules."""
         group_steps = GroupSteps(self._group, self._recorder, self._job)
         yield CheckStep(self._begin)
         yield CheckStep(self._publish, {"S2", "S3", "S5", "S6", "S12"})
@@ -47,7 +62,8 @@ class ServerSteps:
         yield CheckStep(self._restart_all, {"S10"})
         yield CheckStep(group_steps.share_files, {"S11"}, tries=1)
         yield CheckStep(lambda: self._first.send_invalid_requests("publish"), {"S1"})
-        yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)  # afterwards, the channel may exist
+        # This comes last, because the server may keep the channel `servers` and the huge clock value.
+        yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)
 
     def _begin(self) -> None:
         """Start the copies, and send the requests on which all others build."""
@@ -61,6 +77,7 @@ class ServerSteps:
         if "direct" in self._job.edition.demands:
             requests += [("message", {"src": group.user, "dst": group.other, "message": "oi"})]
         for service, fields in requests:
+            # No later step builds on direct messages, so the check goes on if `message` fails.
             if not first.ask_until_accepted(service, **fields) and service != "message":
                 raise StuckError(_("The server did not accept '{service}'.", service=service))
         for caller in group.callers.values():
@@ -145,6 +162,7 @@ class ServerSteps:
             recorder.scaled_timeout(SAVE_SECONDS), lambda _record: is_on_disk(root, token or group.channel)
         )
         screen = first.program.screen
+        # Some servers save only when they are asked to exit. One that has not saved yet gets that chance.
         for number in group.callers:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
@@ -155,8 +173,8 @@ class ServerSteps:
             recorder.pause(1.0)
             lost_kind = self._first_incomplete_list()
         evidence = first.sender.last_exchange
-        # A message that is in no file counts as lost, unless the files have changed and may hold it in another form, or
-        # the server returns it for `history`.
+        # A message that is in no file counts as lost, with two exceptions. If it was never readable but the files have
+        # changed, they may hold it in another form. And the server may return it for `history`.
         if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
             lost_kind = "" if group.has_in_history(first, token) else "messages"
         doubt = next((line for line in screen.splitlines() if is_environment_error(line)), "") or _looked_up_database(
@@ -167,7 +185,7 @@ class ServerSteps:
         )
 
     def _first_incomplete_list(self) -> str:
-        """Return the first list that lacks the name that was stored."""
+        """Return "users" or "channels" if that list lacks the name that `_begin` stored; else an empty string."""
         for service, name in (("users", self._group.user), ("channels", self._group.channel)):
             reply = self._first.ask(service) if service in self._job.edition.demands else None
             if reply is not None and name not in (listed_names(reply) or ()):
@@ -196,7 +214,8 @@ def _has_heartbeats(record: ProgramRecord) -> bool:
 
 
 def _looked_up_database(group: ServerGroup) -> str:
-    """Return the name of a database that the server has looked for, which its compose file would have started."""
+    """Return the host name of a database that the server has looked up, or an empty string. The group's compose file
+    would start that database, but this check does not, so the server may have been unable to store anything."""
     looked_up_names = group.copies.network.looked_up_names if group.copies.network else ()
     return next(
         (name for name in looked_up_names if any(word in name for word in ("db", "redis", "sql", "postgres"))), ""

@@ -1,4 +1,8 @@
-"""Turns a command, as a student writes it in a terminal, into the arguments and the environment of a process."""
+"""Turns a command, as a student writes it in a terminal, into the arguments and the environment of a process.
+
+The commands come from `check.toml`. They may have been written on Windows and be checked on Linux, so for example
+`py src\\chat.py` becomes `python src/chat.py`.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +22,15 @@ ON_WINDOWS = sys.platform == "win32"
 _FOR_A_SHELL = re.compile(r"[&|;<>*?$`\n(~]|^\s*(\w+=|(cd|export|source|\.|set)\s)")
 """Matches what only a shell can run: operators, wildcards, variables, and built-in commands such as `cd`."""
 _QUOTED = re.compile(r"""("(?:\\.|[^"\\])*"|'[^']*')""")
+"""Matches a quoted string."""
 _APOSTROPHE = re.compile(r"(?<=\w)'(?=\w)")
 """An apostrophe inside a word, as in `d'agua`, which is not meant as a quotation mark."""
 _WINDOWS_SEPARATOR = re.compile(r"(?<=[\w.])\\(?=[\w.*])")
+"""Matches a backslash between two parts of a path."""
 _CLASS_PATH = re.compile(r"""(\s(?:-cp|-classpath|--class-path)\s+)("[^"]*"|'[^']*'|\S+)""")
+"""Matches Java's option for the class path, and its value."""
 _PYTHON = re.compile(r"(^|&&|;|\|\|)(\s*)(?:py(?:\.exe)?(?: -3[\d.]*)?|python(?:\.exe)?)(?=\s)")
+"""Matches `py`, `py -3` or `python.exe` and their like at the start of a command."""
 _WINDOWS_ONLY = (".bat", ".cmd", ".ps1", ".exe")
 _CACHES = ("XDG_CACHE_HOME", "npm_config_cache", "GOCACHE", "DOTNET_CLI_HOME", "TMPDIR")
 """Variables that name a folder in which tools write while they run."""
@@ -43,7 +51,7 @@ def split_command(command: str | tuple[str, ...]) -> tuple[str, ...]:
         return command
     line = command.strip() if ON_WINDOWS else _from_windows(command.strip())
     if line.count("'") % 2:
-        line = _APOSTROPHE.sub('"\'"', line)
+        line = _APOSTROPHE.sub('"\'"', line)  # a shell reads d"'"agua as d'agua
     try:
         arguments = shlex.split(line.replace("\\", "\\\\") if ON_WINDOWS else line)
     except ValueError:
@@ -70,7 +78,8 @@ def _from_windows(line: str) -> str:
 
 
 def runnable_command(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
-    """Return the arguments for a program in `folder`. Raise `CommandError` if there is no such program."""
+    """Return the arguments in a form that this system can execute in `folder`: `chat` becomes `./chat` if it is a file
+    there, and a `.sh` file without `#!` is run by `sh`. Raise `CommandError` if there is no such program."""
     program, *program_arguments = arguments
     if not ON_WINDOWS and program.lower().endswith(_WINDOWS_ONLY):
         program = program.rpartition(".")[0]  # `gcc -o chat` makes chat.exe only on Windows; mvnw.cmd comes with mvnw

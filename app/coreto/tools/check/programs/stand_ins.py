@@ -1,7 +1,8 @@
 """What a student's server talks to during its check: stand-ins for the broker, the proxy and the reference.
 
-What the copies send each other passes no stand-in, so a `PacketSniffer` looks at their packets. Entries are made with
-`time=0.0`, because the recorder sets the time.
+A *stand-in* is a small imitation of a role, which records the messages that pass through it. The messages that the
+copies send straight to each other pass no stand-in, so a `PacketSniffer` looks at their packets. Entries of the record
+are made with `time=0.0`, because the recorder sets the time.
 """
 
 from __future__ import annotations
@@ -37,15 +38,18 @@ PACKETS_MAX = 2000
 """Maximum packets of each kind that are kept."""
 
 _CLOCK = re.compile(rb'service(\xa5|": ?")clock\b')
-"""Matches the assignment's request for the time, or its reply, in MessagePack or JSON."""
+"""Matches `"service": "clock"`, the assignment's request for the time or its reply, in MessagePack or JSON. In
+MessagePack, the bytes a0 to bf begin a short string; a5 begins one of five letters."""
 _TIME = re.compile(
     rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(%b)'
     rb'|\xa4time|"time"' % WORDS["time request"].encode(),
     re.I,
 )
-"""Matches other messages that may be about the time. A short key must begin a word."""
+"""Matches any message that may be about the time: a key such as `service`, `type` or `op` whose value has a word such
+as `clock` or `hora`, or else the string `time`. The short keys `op` and `cmd` count only at the start of a word."""
 _NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd1]..)", re.S)
-"""Matches a MessagePack number after its key. The bytes of a timestamp spell a short word now and then."""
+"""Matches a MessagePack number after its key. Numbers are removed before `_TIME` is searched for, because the bytes of
+a timestamp now and then happen to spell a short word."""
 
 LATE_SECONDS = 2.0
 """The first heartbeat within this time after a kill may have been on its way already, so it does not count."""
@@ -86,6 +90,7 @@ class StandInReference(Worker):
         self.rows: dict[str, dict[str, Any]] = {}
         """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
         self.dead: set[str] = set()
+        """The names of the killed servers, which `list` leaves out."""
         self._killed_at: dict[str, float] = {}
         self.ports = {int(bind.rpartition(":")[2]) for bind in binds}
         self._binds = binds
@@ -139,9 +144,10 @@ class StandInReference(Worker):
 
 
 class StandInBroker:
-    """A broker with a separate socket for each copy of a server. It belongs to the thread that runs the steps.
+    """A broker with a separate socket for each copy of a server, so that the checker can ask one particular copy.
 
     Some servers reach each other through the broker, as clients do. Such a request goes to the next copy that is free.
+    The broker has no thread: the thread that runs the steps calls `_relay` whenever it waits.
     """
 
     def __init__(self, context: Context, front: str, count: int, recorder: CheckRecorder) -> None:
@@ -180,7 +186,8 @@ class PacketSniffer:
     """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
 
     def __init__(self, is_with_reference: Callable[[TcpSegment], bool]) -> None:
-        """The packets of the reference are known by their addresses, because they are seen before it records them."""
+        """`is_with_reference` tells by its addresses whether a packet goes to or comes from the reference. The record
+        cannot tell that, because a packet is seen before the reference has recorded its message."""
         self._is_with_reference = is_with_reference
         self._ranks: list[TcpSegment] = []
         self._times: list[bytes] = []
@@ -205,6 +212,7 @@ class PacketSniffer:
         payloads = list(self._times)
         if not payloads:
             return ""
+        # The sniffer also sees the replies to the checker's own requests, which may have a field `time`.
         replies_to_broker = [
             message.frames[-1] for message in record.messages("broker", sent=True) if _is_about_time(message.frames[-1])
         ]

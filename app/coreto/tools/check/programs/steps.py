@@ -1,8 +1,11 @@
 """Runs the steps of the check of one program.
 
-A step does something to the program, such as withholding a reply, and leaves a record. Rules judge that record. If a
-rule fails while the computer is busy, the step is repeated, and only the last attempt counts. If the check ends early
-through no fault of the program, no rule with a step left to take is called ok.
+A step does something to the program, such as withholding a reply, and records what happened. The rules judge that
+record. Two precautions keep the check from blaming a program for the checker's circumstances:
+
+- If a rule fails while the computer is busy, its step is repeated, and only the last attempt counts.
+- If the computer is too slow, or the check's limits end the program, the action "untried" names the rules of all
+  steps that were not completed. These rules cannot be `ok`.
 """
 
 from __future__ import annotations
@@ -21,7 +24,8 @@ TRIES = 2
 GARBAGE = b"\xc1\xff\x00\xfe no message"
 """Bytes that are neither MessagePack nor JSON: both forbid c1 as the first byte."""
 CLOCK_JUMP = 1000
-"""The Lamport clocks of the checker's own clients are this far ahead. This shows whose clock a program follows."""
+"""The checker's own requests raise their Lamport clock by this much. That puts it far ahead of the program's, so the
+program's next message shows whether it adopts a received value."""
 
 
 class _OurFaultError(Exception):
@@ -33,8 +37,9 @@ class CheckStep(NamedTuple):
 
     run: Callable[[], object]
     rules: Collection[str] = ()
-    """The rules that need this step; if there are none, the step always runs."""
+    """The numbers of the rules that need this step, such as "C7". If there are none, the step always runs."""
     tries: int = TRIES
+    """Maximum attempts; 1 for a step that is not repeated."""
 
 
 def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorder) -> None:

@@ -1,5 +1,12 @@
 """Reads a `check.toml`: the commands that build and start a group's programs, and the answers to the questions that the
-programs ask."""
+programs ask. For example:
+
+    [client]
+    run = "python client.py {broker}"
+    type = [["Nome", "{user}"]]          # when the program prints `Nome`, type the user's name
+
+A *submission* is the content of this file.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,9 @@ The answers come from the program's `check.toml`. If there are none, these are r
     Nome:                 a question; it is answered with a *placeholder* such as `{user}`, which is then filled in
     1 - Enviar mensagem   an *option* of a menu; `1` is typed if the words fit the goal
     /join <channel>       a command; it is typed with its arguments
+
+A `Goal` is what the checker wants the client to do next. The words by which questions and options are recognised are in
+`capture.meaning.words`, under keys such as "asks for user" and "option write".
 """
 
 from __future__ import annotations
@@ -16,18 +19,22 @@ from typing import Literal, get_args
 from coreto.tools.capture.meaning.words import pattern, says
 
 Goal = Literal["login", "join", "write", "direct", "create", "users", "channels"]
+"""Log in, join a channel, write to a channel, send a direct message, create a channel, or list users or channels."""
 
 _OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])(?!:\d)\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
-"""A line of a menu: a number or letter, punctuation, and words. A time of day is none."""
+"""A line of a menu: a number or letter, punctuation, and words. A line that begins with a time, as in `12:30`, is not
+one."""
 _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[][^>\]]+[>\]])*)(.*)$", re.IGNORECASE)
 """A line in a list of commands: the command, its arguments in brackets, and a description."""
 _QUESTIONS = {f"{{{name}}}": pattern(f"asks for {name}") for name in ("other", "text", "channel", "user")}
-"""Patterns for what a question asks for. The earliest match counts, but `{user}` counts only if nothing else
-matches."""
+"""For each placeholder, the words of a question that asks for it. The earliest match in the question counts, but
+`{user}` counts only if nothing else matches: "Nome do canal" asks for a channel."""
 _ASKS_FOR_ONESELF = pattern("asks for oneself")
 _ASKS_FOR_CHOICE = pattern("asks for a choice")
 _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
+"""A short line that ends like a question or a prompt."""
 _OPEN_PROMPT = re.compile(r"[>$»]$")
+"""The end of a prompt that takes any input, such as `>`, and so asks nothing in particular."""
 
 
 def fill_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
@@ -38,13 +45,20 @@ def fill_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
 
 
 def open_question(screen: str) -> str:
-    """Return the question with which the output ends, or an empty string if it ends with a line of a log."""
+    """Return the question with which the output ends; an empty string if it ends with a bare prompt or other text."""
     last = screen.strip().rpartition("\n")[2].strip()
     return last if _PROMPT.match(last) and not _OPEN_PROMPT.search(last) else ""
 
 
 def _glued_options(lines: Sequence[str]) -> dict[str, str]:
-    """Return the options that a numbered menu seems to lack, because another thread printed into their lines."""
+    """Return the options that a numbered menu seems to lack, because another thread printed into their lines:
+
+        1 - Listar canais
+        [bia] oi2 - Enviar mensagem
+        3 - Sair
+
+    A missing number is looked for in the lines next to the menu's, followed by the menu's own separator.
+    """
     matches = {index: match for index, line in enumerate(lines) if (match := _OPTION.match(line))}
     numbered = {index: match for index, match in matches.items() if match[1].isdigit()}
     if len(numbered) < 2:
@@ -85,7 +99,8 @@ class Typist:
         return None if answer is None else fill_placeholders(answer, placeholders)
 
     def offers(self, screen: str, goal: Goal) -> bool:
-        """Whether the program has shown an option for this goal."""
+        """Whether the program has shown an option for this goal. Without any menu, a direct message is tried all the
+        same, as `@name text`. With answers from `check.toml`, no option is chosen, so none counts as offered."""
         self._read_menu(screen)
         return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
@@ -111,13 +126,14 @@ class Typist:
                 return self._number_of(placeholder, lines) if asks_for_number else placeholder
             if is_question and self._menu and (_ASKS_FOR_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
                 return self._choose(goal)
+        # In `_menu`, the key of a numbered menu is alphanumeric (`1`), and a command is not (`/join {channel}`).
         if self._menu and not any(answer.isalnum() for answer in self._menu.values()):
             return self._choose(goal)  # commands can be typed at any time
         return None if self._menu or open_question(screen) else self._plain_line(goal)
 
     def _choose(self, goal: Goal) -> str | None:
-        """Return the menu's option for a goal, but only once. Without one, a plain line does unless the menu wants a
-        key."""
+        """Return the menu's option for a goal; None if it was already typed for this goal. If the menu has no such
+        option, return a plain line, unless the menu expects a number or a letter."""
         option = self._option(goal)
         if option is None:
             return None if any(answer.isalnum() for answer in self._menu.values()) else self._plain_line(goal)
@@ -127,6 +143,7 @@ class Typist:
         return option
 
     def _plain_line(self, goal: Goal) -> str | None:
+        """Return what to type into a client that takes every line for a message; None for other goals."""
         return {"write": "{text}", "direct": "@{other} {text}"}.get(goal)
 
     def _read_menu(self, screen: str) -> None:
@@ -141,11 +158,13 @@ class Typist:
                 names = [self._placeholder_for(argument, goal) or "{channel}" for argument in arguments]
                 if len(names) == 1 and says("room", line):
                     names = ["{text}" if names == ["{text}"] else "{channel}"]
+                # A command without arguments gets a space, so that `users` does not look like the key of a menu.
                 options[line.lstrip("*•- ")] = " ".join([match[1], *names]) + ("" if names else " ")
         if len(options) > 1 and any(self._option(goal, options) for goal in get_args(Goal)):
             self._menu = options
 
     def _option(self, goal: Goal, menu: Mapping[str, str] | None = None) -> str | None:
+        """Return what to type for the first option whose description fits the goal, or None."""
         goal_pattern = pattern(f"option {goal}")
         exclusion_pattern = pattern(f"not option {goal}")
         options = (self._menu if menu is None else menu).items()
@@ -164,6 +183,7 @@ class Typist:
         if len(positions) > 1:
             positions.pop("{user}", None)
         placeholder = min(positions, key=positions.__getitem__) if positions else ""
+        # A bare "Nome:" asks for the name of whatever the goal is about.
         if placeholder == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
             return "{channel}"
         if placeholder == "{user}" and goal == "direct" and not _ASKS_FOR_ONESELF.search(question):
