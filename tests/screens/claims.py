@@ -69,9 +69,14 @@ def has_no_fault(truth):
 
 
 def lacks_majority(truth):
-    """Whether no majority works, and none can be elected."""
+    """Whether no majority works, and none can be elected at once. Around a cut link, the one server that reaches a
+    majority first waits some seconds for each higher rank, and writes are refused meanwhile."""
     usable = truth.voters & truth.statuses.keys() - truth.blank_voters
-    return not truth.coordinator and (truth.largest_group(usable) < truth.majority or not truth.can_know)
+    is_refused_at_cut = truth.is_stored is False and any(
+        truth.is_cut(*pair) for pair in itertools.combinations(usable, 2)
+    )
+    cannot_elect = truth.largest_group(usable) < truth.majority or is_refused_at_cut
+    return not truth.coordinator and (cannot_elect or not truth.can_know)
 
 
 def lacks_majority_here(truth):
