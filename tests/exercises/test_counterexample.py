@@ -454,7 +454,7 @@ def test_long_diagram_marks_each_gap_and_says_where_all_steps_are():
     numbers = [int(match[1]) for row in rows if (match := re.match(r"[! ] *(\d+) +\d+\.\d{3}  ", row))]
     gap_count = sum(later > earlier + 1 for earlier, later in pairwise([0, *numbers]))
     assert 0 < gap_count == sum("⋮" in row for row in rows)
-    assert hint.endswith(f"--page and --json have all {len(told)} steps.")
+    assert hint.endswith("--page and --json show those steps too.")
 
 
 def test_timers_are_named_as_in_the_code():

@@ -21,6 +21,7 @@ BUGS = {
         29,
     ),
     "vote not stored": ("majority-election", {"self.store(epoch=epoch, vote=vote)": "self.store(epoch=epoch)"}, 3, 4),
+    "log not loaded": ("replicated-chat", {'self.load("log", [])': 'self.load("entries", [])'}, 3, 1),
     "no OK": ("bully-election", {'self.send(sender, {"type": "OK"})': "pass"}, 1, 0),
 }
 """The exercise, the edit of its solution, and the level and seed that fail."""
@@ -34,7 +35,8 @@ def explain(bug):
     _level, (schedule, run, _failure) = first_failure(source, range(seed, seed + 1), [level])
     story = story_of(run, source)
     told = tell_story(run, story)
-    events = [(source.split("\n")[event.line - 1].strip() if event.line else "", event.sentence) for event in told]
+    code = source.split("\n")
+    events = [(" → ".join(code[int(n) - 1].strip() for n in re.findall(r"\d+", e.place)), e.sentence) for e in told]
     return events, "\n".join(draw(tell(run, schedule.node_count, story), 0, told)), list(draw_story(told, 80))
 
 
@@ -63,17 +65,26 @@ def test_long_diagram_keeps_the_refusal_and_the_message_that_corrupt_a_log():
     )
 
 
+def test_restart_that_leaves_a_text_on_the_disk_alone_is_told():
+    assert_in_order(explain("log not loaded")[0], ("", 'restarts with "m1" on its disk, but in no variable.*20-'))
+
+
 def test_doubled_text_is_told_with_the_store_that_doubles_it():
-    assert_in_order(explain("repeated request")[0], ("self.store(log=", '"m1"$'), ("self.store(log=", "once more"))
+    assert_in_order(
+        explain("repeated request")[0],
+        ("self.store(log=", '"m1"$'),
+        ("self.append(text) → self.store(log=", "once more"),
+    )
 
 
 def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
     assert_in_order(
         explain("vote not stored")[0],
         ("self.store(epoch=epoch)", "node 3 stores epoch = 1$"),
-        ("", "node 3 restarts.*: epoch = 1 "),
+        ("", "node 3 restarts.*: epoch = 1$"),
+        ('self.load("vote")', "node 3 sets vote = None"),
         ('{"type": "vote"', "node 3 sends .* to node 1"),
-        ("self.report(", "node 1 reports coordinator = 1, epoch = 1; backed by 2 of 3"),
+        ("self.report(", "node 1 reports coordinator = 1, epoch = 1$"),
     )
 
 

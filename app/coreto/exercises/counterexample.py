@@ -115,14 +115,15 @@ class ToldEvent(NamedTuple):
 
     number: int | None
     """None if the step is no cause of the failure, such as a message that a node has ignored."""
-    line: int | None
+    place: str
     sentence: str
     is_decisive: bool
 
 
 def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
     numbers = _numbers(run)
-    return [ToldEvent(numbers.get(event.step), event.line, event.sentence, event.is_decisive) for event in story]
+    events = [event for event in story if event.is_decisive or event.step in numbers]
+    return [ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive) for event in events]
 
 
 def has_untold_steps(run: Run) -> bool:

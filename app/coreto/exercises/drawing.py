@@ -48,17 +48,16 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
         yield from _step_lines(step, columns)
     if len(steps) < told_count:
         yield ""
-        yield from wrap_text(
-            _("⋮ is left out here; --page and --json have all {count} steps.", count=told_count), columns
-        )
+        yield from wrap_text(_("⋮ is left out here; --page and --json show those steps too."), columns)
 
 
 def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
     """Yield the lines of the story, each event with its step and its line in the learner's file."""
     headings = _("step"), _("line")
-    rows = [(event.number or "", event.line or "", event.sentence) for event in story]
+    rows = [(event.number or "-", event.place, event.sentence) for event in story]
+    place_width = max(map(len, (headings[1], *(event.place for event in story))))
     for number, line, sentence in [(*headings, _("what happened")), *rows] if rows else ():
-        lead = f"{number:>{len(headings[0])}}  {line:>{len(headings[1])}}  "
+        lead = f"{number:>{len(headings[0])}}  {line:>{place_width}}  "
         first, *others = wrap_text(sentence, _text_width(columns, len(lead)), "  ")
         yield lead + first
         yield from (" " * len(lead) + other for other in others)

@@ -1,6 +1,6 @@
 """Records which lines of the learner's file a handler passes.
 
-`repetition` compares steps by these lines, to find what a stuck run repeats.
+`repetition` and `abridging` compare steps by these lines, to find what a run repeats, and `story` names them.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ EVENTS_MAX = 20_000
 
 @contextmanager
 def tracing_lines(step: Step, file_name: str) -> Iterator[None]:
-    """Set `step.lines` to the lines of this file that run in the block."""
+    """Set `step.lines` to the lines of this file that run in the block, and `step.callers`."""
     lines: dict[int, None] = {}
+    callers: dict[int, set[int]] = {}
     event_count = 0
 
     def trace(frame: FrameType, event: str, _argument: object) -> Any:  # noqa: ANN401 -- returns itself
@@ -32,6 +33,8 @@ def tracing_lines(step: Step, file_name: str) -> Iterator[None]:
             return None
         if event == "line":
             lines[frame.f_lineno] = None
+            if frame.f_back and frame.f_back.f_code.co_filename == file_name:
+                callers.setdefault(frame.f_lineno, set()).add(frame.f_back.f_lineno)
         return trace
 
     previous_trace = sys.gettrace()
@@ -40,4 +43,4 @@ def tracing_lines(step: Step, file_name: str) -> Iterator[None]:
         yield
     finally:
         sys.settrace(previous_trace)
-        step.lines = tuple(lines)
+        step.lines, step.callers = tuple(lines), callers

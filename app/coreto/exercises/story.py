@@ -2,13 +2,13 @@
 
 A story exists for two kinds of failure. If a *text* (a client's chat message) was lost, replaced or doubled, it follows
 that text through the nodes' disks. If an election went wrong, it shows the messages that led to each result. Each
-`Event` names its step, and the line of the learner's file:
+`Event` names its step, and the line of the learner's file, after that of the call which led there:
 
-    step  line
-      12   103  node 1 stores "m1"
-      31    80  node 2, which has "m1", sends {"type": "vote", "epoch": 3} to node 3
-      32    86  node 3, which lacks "m1", sets role = "coordinator"
-      35   155  node 2 overwrites "m1" on its disk
+    step     line
+      12   56→103  node 1 stores "m1"
+      31    39→80  node 2, which has "m1", sends {"type": "vote", "epoch": 3} to node 3
+      32    41→86  node 3, which lacks "m1", sets role = "coordinator"
+      35   43→155  node 2 overwrites "m1" on its disk
 
 The learner chooses her own variables and messages, so the story cannot know what they mean. It searches the stored
 values for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and
@@ -23,6 +23,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
+from coreto.exercises.disk_copies import DiskCopies
 from coreto.exercises.node_driver import unpack
 from coreto.exercises.trace import Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
@@ -48,6 +49,14 @@ class Event(NamedTuple):
     is_decisive: bool = True
     """False for what any correct run does too, such as storing a client's text. The terminal's diagram draws the
     messages that led to an event only if the event is decisive."""
+
+    @property
+    def place(self) -> str:
+        """The line as text. The bug is often in the condition around a call, so a sole caller's line comes first."""
+        if self.line is None:
+            return ""
+        callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
+        return f"{min(callers)}→{self.line}" if len(callers) == 1 else str(self.line)
 
 
 def story_of(run: Run, source: str) -> list[Event]:
@@ -89,12 +98,13 @@ class _Teller:
     def chat_events(self, texts: tuple[str, ...]) -> Iterator[Event]:
         """`texts` are the text that was shown or confirmed first, and perhaps the one that took its place."""
         evidence = self._failure.evidence
-        lost, *rivals = (_DiskCopies(self._steps, text) for text in texts)
+        lost, *rivals = (DiskCopies(self._steps, text) for text in texts)
         yield from self._disk_events(lost)
         yield from self._memory_events(lost)
+        yield from self._unloaded_events(lost)
         yield self._report_of(lost, evidence[0])
         for rival in rivals:
-            yield from (event for event in self._disk_events(rival) if not event.is_decisive)  # only its stores
+            yield from self._disk_events(rival)
             yield self._report_of(rival, evidence[-1])
 
         # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If
@@ -115,7 +125,7 @@ class _Teller:
             if step.kind is StepKind.MESSAGE and not self._is_coordinator(step):
                 yield _send_event(step)
 
-    def _disk_events(self, copies: _DiskCopies) -> Iterator[Event]:
+    def _disk_events(self, copies: DiskCopies) -> Iterator[Event]:
         """Yield the stores that add or remove the text.
 
         Only some nodes are told: those in the failure's evidence, the first that stored the text, and the first that
@@ -132,12 +142,12 @@ class _Teller:
             if change.count_before == 0:
                 is_decisive = copies.text == self._failure.texts[0] and step.kind is StepKind.MESSAGE
                 yield Event(step, change.line, _("node {node} stores {text}", **fields), is_decisive)
-            elif change.count == 0:
+            elif change.count == 0 and copies.text == self._failure.texts[0]:
                 yield Event(step, change.line, _("node {node} overwrites {text} on its disk", **fields))
-            elif change.count > change.count_before and self._failure.rule == "text-twice":
+            elif change.count > change.count_before:
                 yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
 
-    def _memory_events(self, copies: _DiskCopies) -> Iterator[Event]:
+    def _memory_events(self, copies: DiskCopies) -> Iterator[Event]:
         """Tell each crash of a node that had the text only in a variable."""
         for crash in (step for step in self._steps if step.kind is StepKind.CRASH):
             arrival = self._previous[crash]
@@ -152,8 +162,18 @@ class _Teller:
                 yield Event(arrival, None, sentence + _of_lines(arrival))
             yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
 
-    def _report_of(self, copies: _DiskCopies, step: Step) -> Event:
-        """Return the event in which this step confirms or shows the text, with the number of disks that have it.
+    def _unloaded_events(self, copies: DiskCopies) -> Iterator[Event]:
+        """Tell each restart after which a node has the text on its disk, but not in a variable as before its crash."""
+        for restart in (step for step in self._steps if step.kind is StepKind.RESTART):
+            before_crash = self._previous[self._previous[restart]]
+            is_forgotten = copies.is_in_memory(before_crash) and not copies.is_in_memory(restart)
+            if is_forgotten and restart.node in copies.holders(restart):
+                fields = {"node": restart.node, "text": describe(copies.text)}
+                sentence = _("node {node} restarts with {text} on its disk, but in no variable", **fields)
+                yield Event(restart, None, sentence + _of_lines(restart))
+
+    def _report_of(self, copies: DiskCopies, step: Step) -> Event:
+        """Return the event in which this step confirms or shows the text, and whether too few disks have it.
 
         If the text is missing at the end of the run (`is_late`), the evidence is its ✓. Otherwise it is a shown chat.
         """
@@ -164,8 +184,10 @@ class _Teller:
             sentence = _("node {node} gives {text} its ✓", **fields)
         else:
             sentence = _("node {node} shows {text}", **fields)
-        on_disks = _("it is on {count} of {total} disks", count=len(copies.holders(step)), total=self._node_count)
-        return Event(step, report.line, f"{sentence}; {on_disks}")
+        # A higher count proves nothing, because a disk may have the text in an entry that is going to be replaced.
+        if 2 * (count := len(copies.holders(step))) <= self._node_count:
+            sentence += "; " + _("it is on only {count} of {total} disks", count=count, total=self._node_count)
+        return Event(step, report.line, sentence)
 
     def _win_behind(self, step: Step) -> Step | None:
         """Return the win of the coordinator that made this step, or that sent its message."""
@@ -197,7 +219,7 @@ class _Teller:
         """Return the changed variables that could hold a role: a string, a member of an enum, or True."""
         return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
 
-    def _win_events(self, win: Step, copies: _DiskCopies) -> Iterator[Event]:
+    def _win_events(self, win: Step, copies: DiskCopies) -> Iterator[Event]:
         """Yield a win, with the request and the votes before it. Say of the voters and the winner who has the text."""
 
         def subject(step: Step) -> str:
@@ -213,10 +235,13 @@ class _Teller:
             assert answer.cause is not None
             yield _send_event(answer, subject(answer.cause))
         name = self._role_changes(win)[0]
+        yield self._assignment_event(win, name, subject(win))
+
+    def _assignment_event(self, step: Step, name: str, subject: str) -> Event:
         assignment = re.compile(rf"\bself\.{re.escape(name)}\b[^=]*=[^=]")
-        lines = [line for line in win.lines if assignment.search(self._source_lines[line - 1])]
-        fields = {"subject": subject(win), "name": name, "value": _short(self._changes(win)[name])}
-        yield Event(win, lines[-1] if lines else None, _("{subject} sets {name} = {value}", **fields))
+        lines = [line for line in step.lines if assignment.search(self._source_lines[line - 1])]
+        fields = {"subject": subject, "name": name, "value": _short(self._changes(step)[name])}
+        return Event(step, lines[-1] if lines else None, _("{subject} sets {name} = {value}", **fields))
 
     # The elections
 
@@ -244,8 +269,8 @@ class _Teller:
                     if first.subject is second.subject:
                         yield Event(second, None, _("node {node} receives that message a second time", node=win.node))
                 count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
-                heard = _("backed by {count} of {total}", count=count, total=self._node_count)
-                yield _report_event(win, f"; {heard}" if answers else "")
+                heard = _("with these messages, only {count} of {total} back it", count=count, total=self._node_count)
+                yield _report_event(win, f"; {heard}" if answers and 2 * count <= self._node_count else "")
         if len(wins) > 1 and wins[0] and wins[1]:
             yield from self._restarts_of_shared_voters(wins[0], wins[1])
 
@@ -297,7 +322,7 @@ class _Teller:
         return answers[::-1]
 
     def _request_events(self, win: Step) -> Iterator[Event]:
-        """Yield the sending of the request that the winning vote answers, if the voter sent that vote on a message."""
+        """Yield the sending of the request that the winning vote answers, unless the vote was sent from a timer."""
         if win.kind is StepKind.MESSAGE and win.cause and win.cause.kind is StepKind.MESSAGE:
             yield _send_event(win.cause)
 
@@ -313,7 +338,7 @@ class _Teller:
                     yield from self._restarts(*sorted((one, other), key=self._steps.index))
 
     def _restarts(self, first: Step, last: Step) -> Iterator[Event]:
-        """Yield the restarts between two steps of one node, each with its disk and the store that left it so."""
+        """Yield the restarts between two steps of one node, each with its disk, the last store, and what it forgot."""
         for position in range(self._steps.index(first), self._steps.index(last)):
             step = self._steps[position]
             if step.node == last.node and step.kind is StepKind.RESTART and (crash := self._previous[step].state):
@@ -324,68 +349,22 @@ class _Teller:
                     yield Event(storing, store.line, sentence)
                 disk = _assignments(crash.disk) or _("its disk is empty")
                 sentence = _("node {node} restarts, with only what it had stored", node=step.node)
-                yield Event(step, None, f"{sentence}: {disk}{_of_lines(step)}")
+                yield Event(step, None, f"{sentence}: {disk}")
+                for name, value in self._changes(step).items():
+                    if crash.disk.get(name) != value and name in (*crash.disk, *self._lost_names(step)):
+                        yield self._assignment_event(step, name, _("node {node}", node=step.node))
+
+    def _lost_names(self, restart: Step) -> list[str]:
+        """Return the variables that had a value before the crash, and are None after this restart."""
+        before = self._previous[self._previous[restart]].state
+        values = self._changes(restart)
+        return [name for name, text in before.variables.items() if text != values.get(name) == "None"] if before else []
 
     def _changes(self, step: Step) -> dict[str, str]:
         """Return the variables that this step has changed, with their new values as text."""
         before = self._previous[step].state if step in self._previous else None
         variables = step.state.variables if step.state else {}
         return {name: text for name, text in variables.items() if not before or before.variables.get(name) != text}
-
-
-class _DiskChange(NamedTuple):
-    """A call of `store`, with how often the text is on that node's disk after it and before it."""
-
-    step: Step
-    line: int
-    count: int
-    count_before: int
-
-
-class _DiskCopies:
-    """Follows one text through the disks of all nodes."""
-
-    def __init__(self, steps: list[Step], text: str) -> None:
-        self.text = text
-        self.changes: list[_DiskChange] = []
-        """Each call of `store` that changed how often the text is on a node's disk."""
-        self._pattern = re.compile(rf"(?<!\w){re.escape(text)}(?!\w)")
-        self._holders: dict[Step, frozenset[int]] = {}
-        self._steps_before_posting: set[Step] = set()
-        disks: dict[int, dict[str, int]] = {}
-        is_posted = False
-        for step in steps:
-            is_posted = is_posted or step.text == text
-            if not is_posted:
-                self._steps_before_posting.add(step)
-            counts = disks.setdefault(step.node, {})
-            for store in (action for action in step.actions if isinstance(action, Store)):
-                count_before = sum(counts.values())
-                counts.update({name: self.count_in(unpack(packed)) for name, packed in store.packed_values.items()})
-                if sum(counts.values()) != count_before:
-                    self.changes.append(_DiskChange(step, store.line, sum(counts.values()), count_before))
-            self._holders[step] = frozenset(node for node, disk in disks.items() if any(disk.values()))
-
-    def holders(self, step: Step) -> frozenset[int]:
-        """Return the nodes that have the text on their disks after this step."""
-        return self._holders[step]
-
-    def is_known_at(self, step: Step) -> bool:
-        """Whether a client has posted the text by this step."""
-        return step not in self._steps_before_posting
-
-    def is_in_memory(self, step: Step) -> bool:
-        return step.state is not None and any(map(self._pattern.search, step.state.variables.values()))
-
-    def count_in(self, value: object) -> int:
-        """Count the text in a value of any shape, also as a word of a longer string such as "3|m1"."""
-        if isinstance(value, dict):
-            return self.count_in([*value, *value.values()])
-        if isinstance(value, list | tuple):
-            return sum(map(self.count_in, value))
-        if isinstance(value, bytes):
-            value = value.decode(errors="replace")
-        return len(self._pattern.findall(value)) if isinstance(value, str) else 0
 
 
 def _send_event(arrival: Step, subject: str = "") -> Event:

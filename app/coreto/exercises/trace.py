@@ -113,6 +113,8 @@ class Step:
     """The node after the step. Only an inspected run records it, because that is slow."""
     lines: tuple[int, ...] = ()
     """The lines of her file that the handler passed, each once and in order. Only a traced run records them."""
+    callers: dict[int, set[int]] | None = None
+    """For each of `lines` that is in a function which her own code has called: the lines of those calls."""
 
     @property
     def line_ranges(self) -> str:
