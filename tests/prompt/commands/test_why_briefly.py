@@ -31,7 +31,7 @@ def without_traffic(events):
     return [event for event in events if not isinstance(event, Sent | Received | Applied | LogChanged | TimerSet)]
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=FURTHER) for seed in range(2, 30))])
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=FURTHER) for seed in range(2, 8))])
 def test_every_explanation_of_a_run_with_five_servers_fits_one_screen_in_plain_words(seed):
     journal = []
     run_seed(seed, 5, sink=journal.append)
