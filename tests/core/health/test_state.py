@@ -126,6 +126,14 @@ def test_learner_joins_no_two_sides():
     assert links.sides(VOTERS, ["s4", "s5"]) == [["s2", "s3", "s4"], ["s1"], ["s5"]]
 
 
+def test_voters_on_both_sides_of_a_cut_count_for_the_candidate_between_them():
+    four = ("s1", "s2", "s3", "s4")
+    seen = observed(has_coordinator=False)
+    statuses = {name: replace(one, status=replace(one.status, voters=four)) for name, one in seen.statuses.items()}
+    state = state_of(replace(seen, statuses=statuses), {"s4": "killed"}, cuts=(("s2", "s3"),))
+    assert (state.service, state.contact_count) == ("electing", 3)
+
+
 def test_cut_between_followers_lowers_the_margin():
     assert [Links(cuts).spare_count(FIVE, 3) for cuts in ([], [("s1", "s2")], [("s1", "s2"), ("s1", "s3")])] == [
         2,

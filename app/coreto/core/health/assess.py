@@ -429,8 +429,8 @@ class _Assessment:
         counting_names = [name for name, voter in voters.items() if voter.counts]
         if service == "working":  # a majority has confirmed the coordinator, whatever is known of its members
             return max(len(counting_names), len(voters) // 2 + 1)
-        if service == "electing":
-            return self._links.contact_count(counting_names)
+        if service == "electing":  # a voter that cannot lead, because of a cut, may still vote for one that can
+            return self._links.contact_count([name for name in voters if voters[name].state in ("alive", "cut_off")])
         if service == "silent":
             return 0 if voters and self._stopped_count() == len(voters) else None
         if service != "no_quorum":
