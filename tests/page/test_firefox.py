@@ -1,6 +1,7 @@
 """Every lens in Firefox, driven by WebDriver BiDi: the same sentences as in Chromium, and no error in the console."""
 
 import asyncio
+import os
 import re
 import subprocess
 import threading
@@ -35,7 +36,11 @@ def firefox(profile):
     profile.mkdir()
     (profile / "user.js").write_text(PREFERENCES, "utf-8")
     command = [require("firefox"), "--headless", "--no-remote", "--remote-debugging-port", "0", "--profile", profile]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, encoding="utf-8") as program:
+    # As root, Firefox refuses a HOME that belongs to another user, as that of a container job on GitHub does.
+    variables = os.environ | {"HOME": str(profile)}
+    with subprocess.Popen(
+        command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, encoding="utf-8", env=variables
+    ) as program:
         late = threading.Timer(START_SECONDS, program.kill)
         late.start()
         drain = threading.Thread(target=program.stderr.read)
