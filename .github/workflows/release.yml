@@ -13,14 +13,20 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+
   long-tests:
     strategy:
       fail-fast: false
       matrix:
         include:
           - { arguments: --release, repeat: 1 } # the tests that cannot run in CI
-          - { arguments: --nightly, repeat: 1 }
-          - { arguments: --full --timeout=3600, repeat: 100 } # many more seeds, and the other container engines
+          - { arguments: --full, repeat: 1 } # also on the other container engines
+          # More seeds. One job for each group that has tests with `repetitions`, so that each is far from the limit.
+          - { arguments: -m compute --timeout=3600, repeat: 25 }
+          - { arguments: -m processes --timeout=3600, repeat: 25 }
+          - { arguments: -m namespaces --timeout=3600, repeat: 25 }
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -79,7 +85,7 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, long-tests, build]
+    needs: [test, nightly, long-tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

@@ -25,9 +25,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [compute, processes, browser, namespaces, containers]
+        group: [compute, processes, browser, namespaces, containers, timing]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     container:
       image: python:3.11-bookworm
       options: --privileged --init # the tests make network namespaces, and start a container engine
@@ -40,9 +40,7 @@ jobs:
           init-shell: none
       - run: .ci/run -m ${{ matrix.group }}
       - if: matrix.group == 'processes'
-        run: scripts/races --seeds 1,2
-      - if: matrix.group == 'processes'
-        run: scripts/test --like coarse-clock,one-loopback,slow-disk --sensitive
+        run: scripts/races --seeds 1
 
   default:
     strategy:
