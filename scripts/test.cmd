@@ -5,5 +5,5 @@ call "%~dp0install.cmd" --dev
 if errorlevel 1 exit /b 1
 cd /d "%~dp0.."
 set "HYPOTHESIS_STORAGE_DIRECTORY=.cache\hypothesis"
-.venv\Scripts\python.exe -m pytest --default -n auto --failures-at-once --dist loadfile --no-loadscope-reorder %*
+.venv\Scripts\python.exe -m tests.support.stages --default %*
 exit /b %errorlevel%

@@ -21,23 +21,15 @@ from tests.support.costs import CostMeter, CostTable
 from tests.support.delays import SeededDelays
 from tests.support.engine import require_engine
 from tests.support.failures import FailurePrinter
-from tests.support.groups import group_of, worker_count
+from tests.support.groups import group_of, mark_groups, only_computing
 from tests.support.own_network import enter_own_network
 from tests.support.plain import Context, PlainClient
 from tests.support.ports import use_every_port
 from tests.support.raw import RawClient
-from tests.support.selection import (
-    LISTS,
-    MARKED_RUNS,
-    QUICK,
-    is_quick,
-    must_only_compute,
-    only_computing,
-    selects,
-    selects_file,
-)
 from tests.support.sockets import END_SECONDS, within
+from tests.support.stages import Stage
 from tests.support.subscriber import Subscriber
+from tests.support.tiers import MARKED_TIERS, selects, selects_file
 from tests.support.tools import MISSING, missing, require
 
 hypothesis.settings.register_profile(
@@ -67,40 +59,29 @@ COLLECT_AFTER = 20_000
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    for run in (*LISTS, *MARKED_RUNS):
-        about = f"select the tests of tests/{run}.txt" if run in LISTS else f"select the tests marked `{run}`"
-        parser.addoption(f"--{run}", dest="run", action="store_const", const=run, default="full", help=about)
-    parser.addoption("--timing", choices=("only", "without"), help="select by the marker `timing`, in addition to -m")
-    parser.addoption("--background", choices=("only", "without"), help="select by tests/background.txt")
+    for tier in ("default", *MARKED_TIERS):
+        about = f"select the {tier} tests, in place of those of CI"
+        parser.addoption(f"--{tier}", dest="tier", action="store_const", const=tier, default="ci", help=about)
+    parser.addoption("--stage", metavar="GROUP:PLAN", help="for tests/support/stages.py")
     parser.addoption("--costs", metavar="FILE", help="append what each test costs to this CSV file")
     parser.addoption("--delays", metavar="SEED", help="delay threads by this seed; see scripts/races")
     parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
-    parser.addoption("--failures-at-once", action="store_true", help="also print each failure when it happens")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(CostMeter())
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(CostTable(config.getoption("costs")))
-        if config.getoption("failures_at_once"):
+    if stage := config.getoption("stage"):
+        config.pluginmanager.register(Stage(stage))
+        if not hasattr(config, "workerinput"):
             config.pluginmanager.register(FailurePrinter(config))
     if seed := config.getoption("delays"):
         config.pluginmanager.register(SeededDelays(seed))
 
 
-@pytest.hookimpl(optionalhook=True)  # scripts/mutate runs without xdist
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    option = config.getoption
-    computes = option("run") == "quick" or option("markexpr") == "compute" or option("background") == "only"
-    return worker_count(only_computing=computes)
-
-
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    if not collection_path.match("test_*.py"):
-        return None
-    lacks_timing = config.getoption("timing") == "only" and b"mark.timing" not in collection_path.read_bytes()
-    is_selected = selects_file(config.getoption("run"), collection_path, config.getoption("background"))
-    return lacks_timing or not is_selected or None
+    return (collection_path.match("test_*.py") and not selects_file(config.getoption("tier"), collection_path)) or None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -116,38 +97,36 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Run each test that needs NATS twice."""
+    """Run each test that needs NATS with the oldest version that Coreto supports, and nightly with the newest."""
     if any("nats-server" in mark.args for mark in metafunc.definition.iter_markers("needs")):
-        metafunc.parametrize("_nats_version", [None, NEWEST_NATS], ids=["nats", "newest nats"], indirect=True)
+        newest = pytest.param(NEWEST_NATS, marks=pytest.mark.nightly("CI runs it with NATS 2.10"))
+        metafunc.parametrize("_nats_version", [None, newest], ids=["nats", "newest nats"], indirect=True)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Run the longest tests first and the quick ones last, so that all processes end at about the same time."""
-    run, timing = config.getoption("run"), config.getoption("timing")
-    selected = {item for item in items if selects(run, item, timing)}
+    """Keep the tests of the tier, and give each the marker of its group."""
+    selected = {item for item in items if selects(config.getoption("tier"), item)}
     config.hook.pytest_deselected(items=[item for item in items if item not in selected])
     items[:] = [item for item in items if item in selected]
-    for item in items:
-        item.add_marker(group_of(item))
-    items.sort(key=lambda item: (item.get_closest_marker("long") is None, QUICK.has(item.nodeid)))
+    mark_groups(items)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Leave the machine's network. A test that installs packages returns to it with `machine_network`."""
-    if not all(map(is_quick, session.items)) and enter_own_network():
+    if any(group_of(item) != "compute" for item in session.items) and enter_own_network():
         use_every_port()
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
-    with only_computing() if must_only_compute(item) else nullcontext():
+    with only_computing() if group_of(item) == "compute" else nullcontext():
         return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    with only_computing() if must_only_compute(item) else nullcontext():
+    with only_computing() if group_of(item) == "compute" else nullcontext():
         return (yield)
 
 

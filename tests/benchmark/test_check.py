@@ -7,6 +7,8 @@ from coreto.client.client import Client
 from coreto.texts import activate
 from tests.support.running import plan, running
 
+pytestmark = pytest.mark.processes
+
 SIZE = 20
 
 

@@ -8,6 +8,8 @@ import pytest
 from coreto.cli.statuses import INTERRUPTED
 from tests.support.program import COMMAND, END_SECONDS, environment
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("words", ["guide lab", "scenario list --json"])
 @pytest.mark.parametrize("unbuffered", ["", "1"])

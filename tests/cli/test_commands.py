@@ -10,6 +10,8 @@ import pytest
 from coreto.wire.request_readers import READERS
 from tests.support.program import environment, run
 
+pytestmark = pytest.mark.processes
+
 NODE_KINDS = {"array", "boolean", "integer", "null", "number", "object", "string"}
 
 

@@ -10,6 +10,8 @@ from coreto.texts import LANGUAGES, activate
 from tests.support.program import run
 from tests.support.shell_commands import EXAMPLES, commands
 
+pytestmark = pytest.mark.processes
+
 every_command = pytest.mark.parametrize("path", EXAMPLES)
 
 

@@ -5,6 +5,8 @@ import pytest
 from coreto.cli import main
 from coreto.cli.statuses import DONE, INTERNAL
 
+pytestmark = pytest.mark.processes
+
 DEPTH = 5_000
 JSON = b'{"journal": "coreto", "token": "x", "more": ' + b"[" * DEPTH
 FILES = {

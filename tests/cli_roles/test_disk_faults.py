@@ -17,6 +17,8 @@ from tests.support.program import run
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 FAILING_SYNC = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>

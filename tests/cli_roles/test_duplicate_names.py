@@ -10,6 +10,8 @@ from tests.support.roles import ProcessCluster
 from tests.support.systems import not_on_windows
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 PATIENCE = 60.0
 
 

@@ -14,6 +14,8 @@ from tests.support.sockets import free_address
 from tests.support.subscriber import Subscriber
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 NAME = "nosso"
 START_SECONDS = 60.0
 """Only a deadline: on a busy machine a server needs a while until it answers."""

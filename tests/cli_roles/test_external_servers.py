@@ -15,6 +15,8 @@ from tests.support.roles import ProcessCluster
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 OURS = ("a", "b")
 THEIRS = ("f1", "f2")
 

@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 NOBODY = "tcp://127.0.0.1:1"
 """A port that only root may use, so that nobody listens there."""
 

@@ -7,6 +7,8 @@ from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.wire.log import Config, Voter
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 NAME, NOWHERE = "lab-02", "tcp://127.0.0.1:1"
 
 

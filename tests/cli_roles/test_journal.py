@@ -12,6 +12,8 @@ from tests.support.ports import free_base_port
 from tests.support.program import run
 from tests.support.roles import Role
 
+pytestmark = pytest.mark.processes
+
 ROUNDS = 20
 """Events of other processes may arrive after the answers of these processes."""
 SCRIPT = (

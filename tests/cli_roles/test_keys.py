@@ -9,6 +9,8 @@ from coreto.launcher.data.key_file import KEY_FILE
 from coreto.net.security import make_key, read_code
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 ELSEWHERE = "10.11.12.13"
 NOWHERE = "tcp://127.0.0.1:1"
 

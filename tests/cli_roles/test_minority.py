@@ -10,6 +10,8 @@ from tests.support.program import run
 from tests.support.roles import ProcessCluster
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 PATIENCE = 60.0
 SENTENCES = {
     "en": "The servers that can reach each other are not a majority",

@@ -21,6 +21,8 @@ from tests.support.ports import accepts, free_base_port
 from tests.support.program import run
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ROLES = ["reference", "proxy", "broker", "s1", "s2", "s3"]
 
 

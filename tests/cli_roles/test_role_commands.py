@@ -13,6 +13,8 @@ from tests.support.program import run
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 VIEW_MS = 200
 """Seconds to wait for a publication before it is sent again: a subscription takes effect with a delay."""
 

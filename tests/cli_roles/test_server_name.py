@@ -8,6 +8,8 @@ from coreto.store.server import BootstrapRecord, ServerStore, opened
 from coreto.wire.log import Config, Voter
 from tests.support.ports import free_base_port
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def start(tmp_path, monkeypatch, call):

@@ -3,9 +3,13 @@
 from argparse import Namespace
 from contextlib import ExitStack
 
+import pytest
+
 from coreto.cli.launch.role_options import server_port
 from coreto.launcher.config import addresses
 from tests.support.ports import free_base_port
+
+pytestmark = pytest.mark.processes
 
 HOST = "192.0.2.1"
 

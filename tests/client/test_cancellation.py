@@ -18,6 +18,8 @@ from coreto.launcher.program import stop_request
 from coreto.net import cancellation
 from tests.support.waiting import STATE_SECONDS
 
+pytestmark = pytest.mark.processes
+
 LONG_MS = int(3000 * STATE_SECONDS)
 PATIENT = Settings(client_deadline=3 * STATE_SECONDS)
 

@@ -12,6 +12,8 @@ from coreto.client.inbox import ChannelChange, Received
 from coreto.wire.name_codes import new_code
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 10.0
 FAST = 1000.0
 

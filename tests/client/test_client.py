@@ -5,6 +5,8 @@ import pytest
 from coreto.client import Client, RefusedError
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def ana(person, fresh):

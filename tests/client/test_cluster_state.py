@@ -16,6 +16,8 @@ from coreto.core.health.check import Memory
 from coreto.core.health.state import ClusterState
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 NOWHERE = "inproc://nobody"
 
 

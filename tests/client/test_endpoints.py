@@ -22,6 +22,8 @@ from tests.support.running import plan, running
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 30.0
 
 

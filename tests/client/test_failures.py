@@ -18,6 +18,8 @@ from coreto.core.settings import Settings
 from coreto.net.sockets import bind, bound_socket
 from tests.support.sockets import free_address
 
+pytestmark = pytest.mark.processes
+
 INSIDE = "inproc://broker"
 QUICK = Settings(client_attempt=0.2, client_deadline=0.6)
 ARRIVE_MS = 3000

@@ -11,6 +11,8 @@ import pytest
 
 from tests.compatibility.released_files import FILES, GERAL, ran, unpacked
 
+pytestmark = pytest.mark.processes
+
 REDES = ["olá\nduas linhas", "com id"]
 USERS = ["João da Silva", "ana", "bia"]
 

@@ -17,6 +17,8 @@ from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from coreto.teaching.manual import PACKAGE, chapters, documents, find_chapter, source_of, source_of_function
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 FILES = Path(__file__).with_name("files")
 
 

@@ -10,6 +10,8 @@ import pytest
 from coreto._compat.former_names import RENAMED, current_name
 from coreto._compat.former_paths import MOVED, WITH_FORMER_NAMES, current_path
 
+pytestmark = pytest.mark.processes
+
 LISTS = Path(__file__).parent.glob("files/modules-*.txt")
 RELEASED = sorted({name for path in LISTS for name in path.read_text("utf-8").split()})
 RELEASED_NAMES = [

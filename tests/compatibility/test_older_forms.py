@@ -17,6 +17,8 @@ from tests.support.ports import free_base_port
 from tests.support.program import run, start
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def folder(monkeypatch, tmp_path):

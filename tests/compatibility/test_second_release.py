@@ -14,6 +14,8 @@ from coreto.client import Client, RefusedError
 from coreto.tools.check.programs.submission import read_submission
 from tests.compatibility.released_files import FILES, ran, unpacked
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("kind", ["data", "backup"])
 def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(kind, new_cluster, connect, tmp_path):

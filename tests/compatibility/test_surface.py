@@ -12,6 +12,8 @@ from coreto.net.security import make_key
 from tests.compatibility.surface import declared, observed, on_files
 from tests.support.pages import ANSWER_SECONDS, headers_of, shown_cluster
 
+pytestmark = pytest.mark.processes
+
 RELEASED = {
     line
     for path in Path(__file__).with_name("files").glob("surface-*.txt")

@@ -13,6 +13,8 @@ from coreto.journal.file import read_journal
 from coreto.tools.check.editions import read_edition
 from tests.compatibility.released_files import FILES, ran, unpacked
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("name", ["data-4b4d2ac1", "backup-4b4d2ac1", "data-format-8"])
 def test_folder_keeps_messages_channels_and_the_decisions_of_the_teacher(name, new_cluster, tmp_path):

@@ -6,6 +6,8 @@ from coreto import LocalCluster
 from coreto.client.errors import ClientError, RefusedError
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def test_admin_tool_and_bots_work_and_end_with_the_cluster():
     with LocalCluster(1) as cluster, cluster.client() as client:

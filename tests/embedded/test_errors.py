@@ -23,6 +23,8 @@ from coreto.prompt.written_files import write_parts
 from tests.embedded.programs import run_python
 from tests.support.ports import free_base_port
 
+pytestmark = pytest.mark.processes
+
 
 def test_deadline_that_is_no_number_is_named_at_once():
     with pytest.raises(ArgumentError, match="client_deadline"):

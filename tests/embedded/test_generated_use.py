@@ -17,6 +17,8 @@ from tests.embedded.programs import interrupted
 from tests.support.repetitions import repetitions
 from tests.support.waiting import STATE_SECONDS, wait_applied
 
+pytestmark = pytest.mark.processes
+
 KINDS = st.sampled_from(["channel", "user"])
 STEPS = st.integers(1, 400)
 WHICH = st.integers(0, 5)

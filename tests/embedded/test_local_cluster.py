@@ -18,6 +18,8 @@ from tests.support.ports import free_base_port
 from tests.support.running import holdings
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def port_of(cluster):
     return int(cluster.broker.rpartition(":")[2])

@@ -13,6 +13,8 @@ import coreto
 from coreto import Client
 from tests.embedded.programs import SECONDS, run_python
 
+pytestmark = pytest.mark.processes
+
 ROOT = Path(__file__).parents[2]
 
 

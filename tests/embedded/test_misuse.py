@@ -16,6 +16,8 @@ from tests.embedded.programs import SECONDS, interrupted, run_python
 from tests.support.running import holdings
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def test_unclosed_clients_in_reference_cycles_free_their_sockets(local, ana, room):
     ana.publish("ana", room, "oi")

@@ -11,6 +11,8 @@ import pytest
 from tests.support.exercises import own_version, solution_text, starter_path
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 OURS = solution_text("lamport")
 RIGHT = own_version(OURS)
 ACCENTED = solution_text("lamport", {"self.clock = clock": "self.clock = relógio"})

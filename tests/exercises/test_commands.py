@@ -13,6 +13,8 @@ from tests.support.exercises import solution_text, starter_path
 from tests.support.lenses import tab
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 UNSTORED_CLOCK = {"self.store(clock=clock)": "pass"}
 
 

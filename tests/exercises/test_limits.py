@@ -15,6 +15,8 @@ from tests.exercises.attempts import BLAMED, source_with
 from tests.support.exercises import first_failure, solution_text
 from tests.support.program import COMMAND, environment
 
+pytestmark = pytest.mark.processes
+
 SHORT = Limits(handler_seconds=0.4)
 SMALL = Limits(memory_mib=100)
 NEXT = "\n        "

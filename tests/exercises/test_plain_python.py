@@ -6,8 +6,12 @@ import subprocess
 import sys
 from random import Random
 
+import pytest
+
 from coreto.exercises.chance import LazyRandom, private_random
 from tests.support.repetitions import repetitions
+
+pytestmark = pytest.mark.processes
 
 HEAD = """from coreto import Node
 import dataclasses, enum, itertools, logging, pprint

@@ -12,6 +12,8 @@ from tests.support.ports import accepts, free_port
 from tests.support.program import PYTHON
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 NODES = (1, 2, 3)
 
 

@@ -24,6 +24,8 @@ from tests.support.roles import Layout, Role
 from tests.support.subscriber import Subscriber
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 NUMBERS = (1, 2, 3)
 WORKED_SOLUTION = SOLUTIONS / "replicated_chat.py"
 WRITERS = 2

@@ -11,6 +11,8 @@ from tests.support.breaking import Broken
 from tests.support.skewed import DRIFTS, LIE_SECONDS, SKEWS, Skewed
 from tests.support.truth import TOGETHER, liars
 
+pytestmark = pytest.mark.processes
+
 MINUTE = 60.0
 LIES = 3
 

@@ -12,6 +12,8 @@ from coreto.journal.events import Received, Sent
 from tests.support.breaking import Broken, breaking
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 KIND = "append"
 """A message that a coordinator sends all the time."""
 DELAY = 0.2

@@ -7,6 +7,8 @@ from coreto.faults.roles import FillDisk, Kill, KillPoint, Pause, Restart, Resum
 from tests.support.breaking import Broken, breaking
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 CUTS: list[KillPoint] = ["before-persist", "after-persist", "mid-batch"]
 BEHIND_THE_BROKER = ["reference", "proxy", "view-text", "s1", "s2", "s3"]
 

@@ -12,7 +12,10 @@ from tests.support.breaking import Broken
 from tests.support.running import held
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.release("measures the memory of its own process, so it must run alone")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.release("measures the memory of its own process, so it must run alone"),
+]
 
 ROUNDS = 20
 WARM = 3

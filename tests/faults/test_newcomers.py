@@ -1,11 +1,15 @@
 """A new user in a cluster with one server that lags behind."""
 
+import pytest
+
 from coreto.client.chat import NetworkChat
 from coreto.faults.links import Delay, Inject
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
 from tests.support.breaking import Broken
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.processes
 
 NEWCOMERS = 12
 LATE_SECONDS = 0.3

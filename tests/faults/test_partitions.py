@@ -9,6 +9,8 @@ from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inje
 from tests.support.breaking import Broken
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def refusal(broken: Broken, server: str) -> str:
     """Return the error code of a refused write, empty for success."""

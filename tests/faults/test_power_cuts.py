@@ -6,6 +6,8 @@ from coreto.store import wal
 from tests.faults.power_cuts import PowerCuts
 from tests.support.repetitions import repetitions
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("cuts", [repetitions(10)])
 def test_acknowledged_writes_survive_power_cuts_during_writes(tmp_path, cuts):

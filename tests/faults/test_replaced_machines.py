@@ -7,6 +7,8 @@ from tests.faults.village import CrashableCluster
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ROUNDS = 2
 VOTE_SECONDS = 60.0
 

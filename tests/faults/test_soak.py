@@ -5,6 +5,8 @@ import pytest
 from tests.faults.soak import soak, told
 from tests.support.repetitions import repetitions
 
+pytestmark = pytest.mark.processes
+
 SECONDS = max(30, repetitions(10))
 SEED = 1
 SERVERS = 5

@@ -18,6 +18,8 @@ from tests.support.breaking import SETTLED_SECONDS, Broken
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 IMPATIENT = msgspec.structs.replace(DEFAULTS, client_deadline=1.0)
 
 

@@ -9,6 +9,8 @@ from tests.support.ports import free_base_port
 from tests.support.program import run
 from tests.support.shipped_lessons import shipped_lessons
 
+pytestmark = pytest.mark.processes
+
 ROOT = Path(__file__).parents[2]
 COURSE = (ROOT / "docs/en/course.md").read_text("utf-8")
 

@@ -14,6 +14,8 @@ import pytest
 
 from tests.support.tools import require
 
+pytestmark = pytest.mark.processes
+
 ROOT = Path(__file__).parents[2]
 DESIGN = ROOT / "docs/design"
 MAP = ROOT / "app/coreto/README.md"

@@ -18,6 +18,8 @@ from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
 from tests.support.variants import marked
 
+pytestmark = pytest.mark.processes
+
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```(diff|console|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SECTIONS = {

@@ -8,7 +8,10 @@ import pytest
 
 from tests.support.tools import needs
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the imitations are written for Linux")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(sys.platform != "linux", reason="the imitations are written for Linux"),
+]
 
 SCRIPT = Path(__file__).parents[2] / "scripts/imitate"
 STEPPED = "import time; assert all(read() * 64 % 1 < 1e-3 for read in (time.monotonic, time.time) for _ in range(99))"

@@ -3,8 +3,12 @@
 import subprocess
 import sys
 
+import pytest
+
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
+
+pytestmark = pytest.mark.processes
 
 WITHOUT_TOOLS = """
 import sys

@@ -71,7 +71,10 @@ RUN_ELSEWHERE = {
 """The file that runs each of these scripts, or the program behind it."""
 OWN_TESTS = {"bench-peers", "format", "messages", "mutate", "page-pictures", "run", "screens"}
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the scripts are written for Debian")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(sys.platform != "linux", reason="the scripts are written for Debian"),
+]
 nightly = pytest.mark.nightly("takes long, and only a change of the script or of what it calls can break it")
 
 

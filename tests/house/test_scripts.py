@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.processes
+
 FOLDER = Path(__file__).parents[2] / "scripts"
 RUNS = {"run", "install"}
 """Scripts whose task is to install something."""

@@ -1,4 +1,4 @@
-"""The lists of tests are read correctly, and the guard of the quick tests notices what they may not do."""
+"""Each test runs in its tier and in the stage of its group, and a test of `compute` that does more fails."""
 
 import os
 import re
@@ -14,19 +14,11 @@ import pytest
 import yaml
 import zmq
 
-from tests.support.groups import GROUPS, WORKERS_MAX, group_of
+from tests.support.groups import GROUPS, WORKERS_MAX, group_of, only_computing
 from tests.support.ports import EVERY_BASE, SPAN, share
-from tests.support.selection import (
-    BACKGROUND,
-    DEFAULT,
-    QUICK,
-    RACES,
-    TESTS,
-    Listing,
-    only_computing,
-    selects,
-    selects_file,
-)
+from tests.support.tiers import DEFAULT, TESTS, Listing, selects
+
+pytestmark = pytest.mark.processes
 
 
 def open_zmq_socket():
@@ -55,7 +47,7 @@ def sleep_in_a_thread():
         (sleep_in_a_thread, "sleeps"),
     ],
 )
-def test_quick_test_that_does_more_than_compute_fails(act, deed):
+def test_test_of_compute_that_does_more_fails(act, deed):
     with pytest.raises(pytest.fail.Exception, match=deed), only_computing():
         act()
 
@@ -81,32 +73,26 @@ def test_most_specific_line_of_a_list_decides():
     assert not listing.has_part_of("wireless/test_chat.py")
 
 
-def test_everything_on_the_lists_exists():
-    for entry in [*QUICK.listed, *DEFAULT.listed, *RACES.listed, *BACKGROUND.listed]:
+def test_everything_on_the_default_list_exists():
+    for entry in DEFAULT.listed:
         file, *names = entry.partition("[")[0].split("::")
         assert (TESTS / file).exists(), entry
         for name in names:
             assert re.search(rf"(def|class) {name}\b", (TESTS / file).read_text("utf-8")), entry
 
 
-def test_every_file_runs_either_in_the_background_or_with_the_other_tests():
-    for path in TESTS.rglob("test_*.py"):
-        assert selects_file("full", path, "only") != selects_file("full", path, "without")
-    assert selects_file("full", TESTS / "simulator/test_seeds.py", "only")
-
-
-@pytest.mark.parametrize("marked_run", ["nightly", "release"])
-def test_marked_test_is_taken_only_by_its_own_run(request, marked_run):
-    runs = ("quick", "default", "races", "full", "nightly", "release")
-    assert [run for run in runs if selects(run, request.node)] == ["default", "full"]
-    request.node.add_marker(getattr(pytest.mark, marked_run)("a reason"))
-    assert [run for run in runs if selects(run, request.node)] == [marked_run]
+@pytest.mark.parametrize("marked_tier", ["nightly", "release"])
+def test_marked_test_is_taken_only_by_its_own_tier(request, marked_tier):
+    tiers = ("default", "ci", "nightly", "release")
+    assert "ci" in [tier for tier in tiers if selects(tier, request.node)]
+    request.node.add_marker(getattr(pytest.mark, marked_tier)("a reason"))
+    assert [tier for tier in tiers if selects(tier, request.node)] == [marked_tier]
 
 
 def test_test_that_the_ci_leaves_out_needs_a_reason(request):
     request.node.add_marker("nightly")
     with pytest.raises(pytest.UsageError, match="needs the reason"):
-        selects("full", request.node)
+        selects("ci", request.node)
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not report the processor time of children")
@@ -134,9 +120,60 @@ def test_costs_of_a_test_include_the_processor_time_of_its_child(tmp_path):
     assert spent["test_two.py::test_cheap"] < 0.25 < spent["test_two.py::test_dear"]
 
 
+STAGED_CONFTEST = """
+import pytest
+from tests.support.groups import mark_groups
+from tests.support.stages import Stage
+def pytest_addoption(parser):
+    parser.addoption("--stage")
+def pytest_configure(config):
+    config.pluginmanager.register(Stage(config.getoption("stage")))
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    mark_groups(items)
+"""
+STAGED_TESTS = """
+import pytest
+pytestmark = pytest.mark.processes
+@pytest.mark.timing
+def test_of_timing(): pass
+def test_of_processes(): assert False
+"""
+
+
+@pytest.mark.parametrize(
+    ("selection", "status", "names"),
+    [([], 1, ["compute", "processes", "timing"]), (["-m", "not processes"], 0, ["compute", "timing"])],
+)
+def test_stages_run_each_selected_test_once_in_the_order_of_the_groups(tmp_path, selection, status, names):
+    (tmp_path / "conftest.py").write_text(STAGED_CONFTEST)
+    (tmp_path / "test_a.py").write_text(STAGED_TESTS)
+    (tmp_path / "test_b.py").write_text("def test_of_compute(): pass")
+    command = [sys.executable, "-m", "tests.support.stages", "-v", "-n", "0", "-p", "xdist.plugin", *selection]
+    variables = os.environ | {"PYTHONPATH": str(TESTS.parent), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
+    assert re.findall(r"::test_of_(\w+) (?:PASSED|FAILED)", done.stdout) == names
+    assert re.findall(r"^ +\d+ s  (\w+): ", done.stdout, re.MULTILINE) == names
+    assert done.returncode == status
+
+
 def test_hosted_workflow_has_a_job_for_each_group():
     workflow = yaml.safe_load((TESTS.parent / ".github/workflows/test.yml").read_text("utf-8"))
     assert sorted(workflow["jobs"]["suite"]["strategy"]["matrix"]["group"]) == sorted(GROUPS)
+
+
+@pytest.mark.parametrize("group", GROUPS)
+def test_parts_of_the_nightly_workflow_take_each_test_once(group):
+    workflow = yaml.safe_load((TESTS.parent / ".github/workflows/nightly.yml").read_text("utf-8"))
+    commands = [job["command"].split() for job in workflow["jobs"]["part"]["strategy"]["matrix"]["include"]]
+    parts = [words[2:] for words in commands if words[:2] == [".ci/run", "--nightly"]]
+
+    def takes(words, folder):
+        folders = [word for word in words if word.startswith("tests/")] or [folder]
+        return folder in folders and f"--ignore={folder}" not in words and ("-m" not in words or group in words)
+
+    for folder in {f"tests/{path.relative_to(TESTS).parts[0]}" for path in TESTS.rglob("test_*.py")}:
+        assert sum(takes(words, folder) for words in parts) == 1, folder
 
 
 def test_group_follows_from_the_fixtures_of_a_test(request, monkeypatch):

@@ -30,6 +30,8 @@ from tests.support.variants import marked
 from tests.support.waiting import wait_until
 from tests.tools.check.specimens import WORDS
 
+pytestmark = pytest.mark.processes
+
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
 LINES_MAX = 150

@@ -27,6 +27,8 @@ from tests.support.running import cluster_of, held, holdings, plan, running
 from tests.support.sockets import role_threads, within
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ROUNDS = 20
 
 

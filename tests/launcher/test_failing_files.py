@@ -25,6 +25,8 @@ from tests.support.repetitions import repetitions
 from tests.support.running import plan, running
 from tests.support.waiting import wait_applied, wait_until
 
+pytestmark = pytest.mark.processes
+
 OF_OS = ("open", "mkdir", "rename", "replace", "link", "rmdir", "unlink", "fsync", "chmod", "scandir", "listdir")
 OPERATIONS = [*((os, name) for name in OF_OS), (io, "open"), (sqlite3, "connect")]
 ERRORS = (errno.EACCES, errno.ENOSPC, errno.EIO, errno.EROFS, errno.EMFILE)

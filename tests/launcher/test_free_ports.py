@@ -2,9 +2,13 @@
 
 import socket
 
+import pytest
+
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import BASE_PORT_STEP, OFFSETS, STEPS_MAX, free_base_port, is_free, next_base_port
 from coreto.net.security import PEER_PORT_STEP
+
+pytestmark = pytest.mark.processes
 
 HOST = "127.0.0.1"
 

@@ -11,6 +11,8 @@ from coreto.launcher.program.gc_tuning import THRESHOLDS, tune_garbage_collector
 from coreto.roles.server import ServerRole
 from tests.support.running import plan, running
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def usual():

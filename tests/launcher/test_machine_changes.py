@@ -12,6 +12,8 @@ from tests.support.plain import PlainClient
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 HOME, CAFE = "10.0.0.5", "192.168.7.9"
 
 

@@ -27,6 +27,8 @@ from tests.support.running import plan, running
 from tests.support.tools import needs
 from tests.support.waiting import wait_applied, wait_until
 
+pytestmark = pytest.mark.processes
+
 with_nats = needs("nats-server")
 SECONDS = 60.0
 

@@ -24,6 +24,8 @@ from coreto.teaching.manual import documents
 from coreto.tools.check.programs.limits import process_table
 from tests.support.running import plan
 
+pytestmark = pytest.mark.processes
+
 
 def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_path):
     folder = DataFolder(tmp_path / "data")

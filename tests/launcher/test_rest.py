@@ -17,6 +17,8 @@ from tests.support.plain import PlainClient
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 WATCHED_SECONDS = 2.0
 TURNS_MAX = 80
 """In a second. A coordinator needs 10 for its heartbeats, and up to 20 for the answers."""

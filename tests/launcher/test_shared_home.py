@@ -6,6 +6,8 @@ from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
 from tests.support.ports import free_base_port
 from tests.support.running import cluster_of, plan
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def used(tmp_path, monkeypatch):

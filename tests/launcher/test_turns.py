@@ -17,6 +17,8 @@ from coreto.wire.envelope import write_request
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 LONGER_THAN_AN_ELECTION_TIMEOUT = DEFAULTS.suspect_high + 0.5
 
 

@@ -5,6 +5,8 @@ import socket
 import time
 from contextlib import closing
 
+import pytest
+
 from coreto.benchmark.load import Sample
 from coreto.benchmark.runs import MachineWatch
 from scripts.measuring.peers import compare
@@ -12,6 +14,8 @@ from scripts.measuring.peers.closed_loop import Task, Times, burst_figures
 from scripts.measuring.peers.compare import Pair, interval
 from scripts.measuring.peers.drive_nats import Connection
 from scripts.measuring.peers.systems import BROKER, DIRECT, Running, System
+
+pytestmark = pytest.mark.processes
 
 
 def pair(ours, theirs, void=""):

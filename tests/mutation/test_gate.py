@@ -12,6 +12,8 @@ from coreto.page.web.connection_limit import is_local
 from coreto.page.web.request_filter import HEADERS, RequestFilter
 from coreto.page.web.routes import RouteCall, StatusError
 
+pytestmark = pytest.mark.processes
+
 HERE, ELSEWHERE = "10.0.0.1", "10.0.0.2"
 PLACE, NAME = f"{HERE}:8000", "lab.example"
 KEYS = Keys(chat="chat", watch="watch", teach="teach")

@@ -12,6 +12,8 @@ from coreto.net.worker import Worker
 from tests.support.program import END_SECONDS, PYTHON
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 HEARTBEAT_MS = 20
 
 

@@ -7,6 +7,8 @@ import pytest
 from coreto.net import cancellation
 from tests.support.sockets import within
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 60.0
 
 

@@ -27,6 +27,8 @@ from tests.support.sockets import free_address
 from tests.support.systems import closes_connections
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 MOST = 3
 SECONDS = 10.0
 

@@ -7,6 +7,8 @@ import pytest
 
 from coreto.net.descriptor_poller import DescriptorPoller, PortablePoller
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("kind", [DescriptorPoller, PortablePoller], ids=["this system", "portable"])
 def test_only_a_registered_descriptor_with_data_is_reported(kind):

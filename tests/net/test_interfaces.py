@@ -13,6 +13,8 @@ import pytest
 from coreto.net import interfaces
 from coreto.net.interfaces import Interface
 
+pytestmark = pytest.mark.processes
+
 LINKS = """
 ip link add plugged type veth peer name wall; ip link set wall up
 ip link add pulled type veth peer name loose

@@ -6,7 +6,10 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only the GNU library needs this")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only the GNU library needs this"),
+]
 
 THREADS = """
 import ctypes, threading

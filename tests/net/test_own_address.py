@@ -8,6 +8,8 @@ import pytest
 from coreto.net import interfaces, own_address
 from coreto.net.own_address import LOOPBACK, is_here, is_virtual, own_addresses, room_host
 
+pytestmark = pytest.mark.processes
+
 ROOM, OTHER = "10.0.0.5", "10.8.0.6"
 
 

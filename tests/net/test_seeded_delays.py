@@ -11,6 +11,8 @@ from coreto.net.seeded_delays import SEED_VARIABLE, THREAD_START, draw_delay, us
 from coreto.net.threads import ThreadGroup
 from tests.support.program import END_SECONDS, PYTHON, environment
 
+pytestmark = pytest.mark.processes
+
 NAMES = [f"thread-{number}" for number in range(100)]
 
 

@@ -24,6 +24,8 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ARRIVE_MS = 3000
 MANY = 4096
 """Maximum open writes of the broker."""

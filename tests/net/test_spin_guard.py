@@ -9,6 +9,8 @@ from coreto.net.spin_guard import FUTILE_TURNS_MAX, PAUSE_MAX, SpinGuard
 from coreto.net.worker import Worker
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def pauses(turns):
     guard = SpinGuard()

@@ -10,6 +10,8 @@ from coreto.net import sockets, tcp_ports
 from coreto.net.tcp_ports import is_free, listening_socket
 from tests.support.ports import free_port
 
+pytestmark = pytest.mark.processes
+
 OVERLAPPING = [("0.0.0.0", "127.0.0.1"), ("127.0.0.1", "0.0.0.0")]
 
 

@@ -9,6 +9,8 @@ from coreto.net import crash_log
 from coreto.net.crash_log import explain
 from coreto.net.threads import ThreadError, ThreadGroup
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def log(tmp_path, monkeypatch):

@@ -13,6 +13,8 @@ from coreto.net.worker import Worker
 from tests.support.sockets import within
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 20.0
 
 

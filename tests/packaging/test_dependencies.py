@@ -9,7 +9,10 @@ import pytest
 from tests.packaging.conftest import ROOT
 from tests.support.own_network import machine_network
 
-pytestmark = pytest.mark.release("asks the package index, whose answer changes with time, not with a commit")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.release("asks the package index, whose answer changes with time, not with a commit"),
+]
 
 PLATFORMS = {
     "windows": ["win_amd64"],

@@ -13,7 +13,7 @@ import pytest
 from tests.support.program import environment
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs a pseudo terminal")
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(os.name != "posix", reason="needs a pseudo terminal")]
 
 LAUNCHERS = Path(__file__).parents[2] / "build" / "launchers"
 SECONDS = 15.0

@@ -17,6 +17,8 @@ import icon
 import licences
 import package
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def folder(tmp_path):

@@ -31,6 +31,7 @@ from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
 pytestmark = [
+    pytest.mark.processes,
     pytest.mark.timeout(1200),
     pytest.mark.skipif(sys.platform != "linux", reason="looks at processes the Linux way"),
 ]

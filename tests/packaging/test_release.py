@@ -7,6 +7,8 @@ import pytest
 
 import release
 
+pytestmark = pytest.mark.processes
+
 AUTHOR = {"GIT_AUTHOR_NAME": "a", "GIT_AUTHOR_EMAIL": "a@b", "GIT_COMMITTER_NAME": "a", "GIT_COMMITTER_EMAIL": "a@b"}
 
 

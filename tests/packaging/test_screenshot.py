@@ -10,6 +10,7 @@ from tests.support.own_network import machine_network
 from tests.support.program import environment
 
 pytestmark = [
+    pytest.mark.processes,
     pytest.mark.nightly("installs a desktop"),
     pytest.mark.skipif(sys.platform != "linux", reason="the script is written for Debian"),
 ]

@@ -16,6 +16,7 @@ from tests.support.ports import free_base_port
 from tests.support.program import environment
 
 pytestmark = [
+    pytest.mark.processes,
     pytest.mark.timeout(600),
     pytest.mark.nightly("in CI, the build of the programs installs the package and tries it"),
 ]

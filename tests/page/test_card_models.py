@@ -11,6 +11,8 @@ from coreto.page.timeline.measurement import measurement_of
 from coreto.teaching.lesson_roles import DEFAULT_SERVERS_BY_ROLE
 from tests.support.javascript import JavaScriptFunction
 
+pytestmark = pytest.mark.processes
+
 card_models = JavaScriptFunction(Path(__file__).with_name("card-models.js"), seconds=120)
 _close_script = card_models.closing_fixture()
 

@@ -9,6 +9,8 @@ from coreto.simulator.puzzles.reading import puzzles
 from coreto.teaching.sockets.run import run_moves
 from tests.support.javascript import JavaScriptFunction
 
+pytestmark = pytest.mark.processes
+
 call = JavaScriptFunction(Path(__file__).with_name("learning-models.js"), seconds=120)
 _close_script = call.closing_fixture()
 FIRST, SECOND = "request ana s1 ha id=1", "request ana s1 ha id=2"

@@ -5,10 +5,13 @@ import subprocess
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from tests.support.repetitions import repetitions
 from tests.support.shipped_lessons import shipped_lessons
 from tests.support.tools import require
+
+pytestmark = pytest.mark.processes
 
 SCRIPT = Path(__file__).with_name("random-learner.js")
 

@@ -36,7 +36,9 @@ def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
     expect(page.locator(".exchange").first).to_have_text("s2 → s1: ✂ cut")
     cluster.run("/heal")
     cluster.run("/drop s2 s1 30%")
-    expect(page.locator(".fault")).to_have_attribute("title", re.compile("from s1 to s2 are being lost, and vice versa"))
+    expect(page.locator(".fault")).to_have_attribute(
+        "title", re.compile("from s1 to s2 are being lost, and vice versa")
+    )
     cluster.run("/drop s2 -> s1 50%")
     expect(page.locator(".fault")).to_have_count(2)
     assert sorted(page.locator(".fault").all_inner_texts()) == ["losses: s1 → s2 ✕", "losses: s2 → s1 ✕"]

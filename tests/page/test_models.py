@@ -13,7 +13,7 @@ from tests.support.lenses import scripted
 model = JavaScriptFunction(Path(__file__).with_name("models.js"), seconds=120)
 _close_script = model.closing_fixture()
 NAMES = ("s1", "s2", "s3")
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 
 
 @pytest.mark.parametrize("source", ["people", "programs", "sandbox"])

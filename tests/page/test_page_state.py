@@ -22,6 +22,8 @@ from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
 from tests.support.observations import observed
 
+pytestmark = pytest.mark.processes
+
 fold = JavaScriptFunction(Path(__file__).with_name("fold.js"), seconds=60)
 _close_script = fold.closing_fixture()
 

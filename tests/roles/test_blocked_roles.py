@@ -44,6 +44,8 @@ from tests.support.program import PYTHON
 from tests.support.repetitions import repetitions
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 HEARTBEAT_MS = 20
 QUEUE_MESSAGES = 50
 """Both are small, so that a short flood meets libzmq's condition."""

@@ -1,5 +1,6 @@
 """The sockets of a server whose first machine is replaced while it still runs."""
 
+import pytest
 import zmq
 
 from coreto.core.settings import DEFAULTS
@@ -10,6 +11,8 @@ from coreto.net.zap_handler import ZapHandler
 from coreto.roles.server_sockets import ServerAddresses, ServerSockets
 from tests.support.ports import free_base_port
 from tests.support.sockets import ending_context
+
+pytestmark = pytest.mark.processes
 
 WAIT_MS = 20_000
 MOVES, SETTLE_MS = 20, 10

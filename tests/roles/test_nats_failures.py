@@ -21,6 +21,8 @@ from tests.support.fake_nats import URLS, nats
 from tests.support.logs import batches
 from tests.support.waiting import STATE_SECONDS, wait_until
 
+pytestmark = pytest.mark.processes
+
 __all__ = ["nats"]
 
 LOG = batches(*[1] * 200)

@@ -9,6 +9,8 @@ import pytest
 
 from scripts.generating.compiled import COMPILABLE_BASES, COPY, ROOT, main
 
+pytestmark = pytest.mark.processes
+
 RUN = """
 import msgspec
 from coreto.core.server import node

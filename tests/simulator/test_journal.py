@@ -13,6 +13,8 @@ from coreto.simulator.run import run as run_seed
 from coreto.views.monitor import Monitor
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SCRIPT = "# The coordinator dies.\nstage 3\nrun 1\ncrash s3\nrun 2\nexpect coordinator s2\n"
 
 

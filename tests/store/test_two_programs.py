@@ -8,6 +8,8 @@ import pytest
 from coreto.store.database import StoreError
 from coreto.store.server import ServerStore
 
+pytestmark = pytest.mark.processes
+
 OPEN = (
     "import sys; from pathlib import Path; from coreto.store.server import ServerStore; ServerStore(Path(sys.argv[1]))"
 )

@@ -16,6 +16,8 @@ from coreto.store.server import FILE_NAME, ServerStore
 from coreto.store.wal import FRAME_HEADER_BYTES, HEADER_BYTES, WAL_SUFFIX, find_wal_damage
 from tests.support.logs import batches
 
+pytestmark = pytest.mark.processes
+
 WAL = FILE_NAME + WAL_SUFFIX
 SIZES = (1, 2, 3, 40, 1, 1, 60, 2)
 COMMITTED = sum(SIZES)

@@ -60,7 +60,7 @@ class CostTable:
             self._save()
 
     def _save(self):
-        """Append, because `scripts/test --full` runs pytest several times."""
+        """Append, because each stage is a run of pytest."""
         with Path(self._path).open("a", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
             for test, spent in self._processor_seconds.most_common():

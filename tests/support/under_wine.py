@@ -49,4 +49,4 @@ if __name__ == "__main__":
     os.environ.pop("CI", None)  # this Windows has no Node.js and no browser, so their tests must be skipped
     enter_own_network()
     windows.complete_wine(PREFIX)
-    sys.exit(windows.run(windows.python_of(VERSION), "-m", "pytest", *sys.argv[1:], prefix=PREFIX))
+    sys.exit(windows.run(windows.python_of(VERSION), "-m", "tests.support.stages", *sys.argv[1:], prefix=PREFIX))

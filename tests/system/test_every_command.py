@@ -11,6 +11,8 @@ from tests.support.program import run
 from tests.support.shell_commands import EXAMPLES
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 NOBODY = 9
 """A port without a program."""
 JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"

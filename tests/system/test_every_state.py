@@ -25,6 +25,8 @@ from tests.support.running import plan, running
 from tests.support.variants import marked
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 STATES = {
     "healthy": ("", "^The chat works: 3 of 3"),
     "no reference": ("reference", "The reference does not answer"),

@@ -10,6 +10,8 @@ from coreto.prompt.interpreter.execute import execute_alone
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 FOLDER = "data"
 
 

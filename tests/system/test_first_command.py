@@ -15,6 +15,8 @@ from tests.support import program
 from tests.support.ports import free_base_port
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SOLUTION = Path(__file__).parents[2] / "docs/exercises/lamport.py"
 WRITERS = {
     "up": "--servers 1 --no-page --base-port {port}",

@@ -7,6 +7,8 @@ import pytest
 from tests.support.program import run
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture(scope="module")
 def four(tmp_path_factory):

@@ -4,6 +4,8 @@ import json
 import socket
 import threading
 
+import pytest
+
 from coreto.cli.launch.options import UpOptions, typed_options
 from coreto.cli.launch.up_description import with_free_ports
 from coreto.cli.parser import parse
@@ -13,6 +15,8 @@ from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS, run, start
 from tests.support.systems import needs_loopback_addresses
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.processes
 
 
 @needs_loopback_addresses

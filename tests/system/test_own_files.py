@@ -8,6 +8,8 @@ import pytest
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
 
+pytestmark = pytest.mark.processes
+
 EXERCISE = "open(__file__ + '.ran', 'w').close()"
 LIBRARIES = ("random", "socket", "signal", "queue", "threading", "zmq", "msgpack", "json")
 

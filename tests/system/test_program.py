@@ -18,6 +18,8 @@ from tests.support.program import END_SECONDS, run, start
 from tests.support.repetitions import repetitions
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SIGNALS = [signal.SIGINT, signal.SIGTERM]
 SQLITE_MAGIC = b"SQLite format 3\x00"
 WALK = ["/login ana", "/channel geral", "/join geral", "/publish geral {text}", "/history geral"]

@@ -25,6 +25,8 @@ from coreto.wire.log import Command, Epoch
 from tests.support.waiting import wait_until
 from tests.teaching.conftest import Watched, watched
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 30.0
 OFTEN = msgspec.structs.replace(DEFAULTS, sync_idle=0.3, sync_pause=0.3)
 

@@ -11,6 +11,8 @@ from coreto.teaching.sockets.run import run_moves
 from coreto.texts.user_text import UnreadableError
 from tests.support.shipped_lessons import shipped_lessons
 
+pytestmark = pytest.mark.processes
+
 CARDS = {
     f"{lesson.name}-{number}": card
     for lesson in shipped_lessons("en")

@@ -10,6 +10,8 @@ import pytest
 from tests.support.shipped_lessons import shipped_lessons
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def programs(language):
     """Return the programs of both lessons, in the order of their cards."""

@@ -31,6 +31,8 @@ from coreto.views.why import why_clock, why_confirmed_coordinator, why_coordinat
 from tests.support.waiting import wait_until
 from tests.teaching.conftest import Watched, watched
 
+pytestmark = pytest.mark.processes
+
 
 class Story:
     """The events of a cluster under load whose coordinator was killed and restarted."""

@@ -10,6 +10,8 @@ from tests.support.program import run
 from tests.support.shell_commands import levels
 from tests.support.tools import needs
 
+pytestmark = pytest.mark.processes
+
 SHELL = """
 source completion
 COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))

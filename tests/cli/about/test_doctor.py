@@ -14,6 +14,8 @@ from coreto.net.own_address import COURSE_NAMES
 from tests.support.ports import free_base_port
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 
 def only(findings):
     """The one finding there is; it says what to do unless it is fine."""

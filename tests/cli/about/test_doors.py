@@ -13,6 +13,8 @@ from coreto.teaching.scenarios.reading import names
 from coreto.texts import LANGUAGES
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 LINES_MAX = 22
 
 

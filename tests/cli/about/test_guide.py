@@ -11,6 +11,8 @@ from coreto.teaching import manual
 from coreto.teaching.manual import chapters, documents, questions
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 PAGES = documents()
 LESSONS = sorted(path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path))
 TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)

@@ -9,6 +9,8 @@ from coreto.cli.about import selftest
 from coreto.net.zap_handler import ZapHandler
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 90.0
 
 

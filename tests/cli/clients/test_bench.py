@@ -9,6 +9,8 @@ from coreto.cli.clients.bench import _running_target
 from coreto.cli.parser import parse
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 110.0
 SHORT = ("--runs", "1", "--seconds", "0.5", "--warmup", "0.2", "--lang", "en")
 

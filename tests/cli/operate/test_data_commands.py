@@ -25,6 +25,8 @@ from tests.support.program import run
 from tests.support.sockets import ending_context
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 MESSAGES = ["one", "two", "three"]
 NEWCOMERS = 40
 """Enough clients for every server to answer one, even while a server still copies the log."""

@@ -18,6 +18,8 @@ from tests.compatibility.released_files import GERAL, unpacked
 from tests.support.cluster import Cluster
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SECRET = "CPF 123.456.789-00"
 ERASED = "(erased)"
 

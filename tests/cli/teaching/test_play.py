@@ -6,6 +6,8 @@ import pytest
 
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 LESSON = "late-short-append"
 
 

@@ -13,6 +13,8 @@ from coreto.teaching.scenarios.reading import names
 from coreto.teaching.scenarios.stage import ScenarioCluster
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 120.0
 FINISHED = tuple[int, str, str]
 BUILT_IN = Path(__file__).parents[3] / "app/coreto/teaching/scenarios/builtin"

@@ -11,6 +11,8 @@ from coreto.texts import activate
 from tests.cli.fake_terminal import Terminal
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SOUND = SeedReport(
     0,
     3,

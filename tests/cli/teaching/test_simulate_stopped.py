@@ -10,7 +10,10 @@ import pytest
 
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="children are counted in /proc")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(sys.platform != "linux", reason="children are counted in /proc"),
+]
 
 SECONDS = 60.0
 CHILDREN = 2

@@ -7,6 +7,8 @@ import pytest
 from coreto.teaching.tour.chapters import Narrator, correction_sentence
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 180.0
 CHAPTERS = 7
 

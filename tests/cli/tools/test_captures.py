@@ -15,6 +15,8 @@ from coreto.tools.capture import recent_events
 from tests.support.captures import BROKER, CLIENTS, PROTO, ROLES, SERVERS, System, Wire, pcap, pcapng
 from tests.support.program import start
 
+pytestmark = pytest.mark.processes
+
 HOSTILE = "</script><img src=x onerror=alert(1)>\x1b[2J{x}"
 OURS = re.compile(r"noop|epoch|majority|--journal|adds 1")
 

@@ -16,7 +16,7 @@ from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, environment, run
 from tests.support.tapping import SECONDS, Tapping
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 ROOT = Path(__file__).parents[3]
 LOOKING = """
 services:

@@ -19,6 +19,8 @@ from coreto.roles.storage_faults import StorageFaults
 from tests.support.running import plan, running
 from tests.support.waiting import STATE_SECONDS, wait_until
 
+pytestmark = pytest.mark.processes
+
 ENDLESS_SECONDS = 600.0
 
 

@@ -18,6 +18,8 @@ from coreto.net.sockets import connected_socket
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ARRIVE_MS = 3000
 INFO = {"ready": True, "broker": "tcp://127.0.0.1:5555"}
 

@@ -15,6 +15,8 @@ from coreto.launcher.admin.requests import Info, InForce, RequestRefusedError
 from coreto.net import role_commands
 from tests.launcher.admin.fake_roles import World
 
+pytestmark = pytest.mark.processes
+
 CUT = Partition("s1", "s2")
 LATER_SECONDS = 0.05
 BACK = Partition("s2", "s1")

@@ -20,6 +20,8 @@ from tests.support.logs import after, logged
 from tests.support.running import plan
 from tests.support.systems import needs_links
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def folder(tmp_path):

@@ -12,6 +12,8 @@ from coreto.net.owner_secret import OwnerSecret
 from coreto.net.security import make_key
 from tests.support.systems import needs_file_modes
 
+pytestmark = pytest.mark.processes
+
 
 def test_folder_without_a_key_file_has_no_key(tmp_path):
     assert read_key(tmp_path) is None

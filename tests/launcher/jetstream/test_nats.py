@@ -27,6 +27,8 @@ from tests.support.running import plan, running
 from tests.support.tools import needs
 from tests.support.waiting import wait_applied, wait_until
 
+pytestmark = pytest.mark.processes
+
 START_SECONDS = 60.0
 SEED, USER = (
     "SUAE3CEKZCQNWZBH3H3UG3IPL2U323OJD3OQZPJU5GSDWEHEC574TTFZXU",

@@ -28,6 +28,8 @@ from tests.support.cluster import Cluster
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 LEARNERS = ("away-2", "away-3")
 CLOCK_ERROR = 0.1
 """Seconds by which the times of two programs on this machine may differ in the journal."""

@@ -2,11 +2,15 @@
 
 import socket
 
+import pytest
+
 from coreto.faults.roles import Pause, Resume
 from coreto.launcher.config import addresses as ports
 from coreto.net.security import PEER_PORT_STEP
 from tests.support.breaking import SETTLED_SECONDS, breaking
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.processes
 
 
 def opened(description):

@@ -17,7 +17,7 @@ from tests.support.repetitions import repetitions
 from tests.support.waiting import wait_until
 from tests.support.windowed import Windowed
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="finds orphans in /proc")
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(sys.platform != "linux", reason="finds orphans in /proc")]
 
 KINDS = {
     "threads": ("--no-repl", "--bots", "2"),

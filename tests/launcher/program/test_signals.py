@@ -14,7 +14,7 @@ from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, END_SECONDS, environment
 from tests.support.waiting import STATE_SECONDS
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="these signals are POSIX")
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(os.name != "posix", reason="these signals are POSIX")]
 
 
 @pytest.fixture

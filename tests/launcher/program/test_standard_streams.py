@@ -15,6 +15,8 @@ from tests.support.ports import free_base_port
 from tests.support.waiting import wait_until
 from tests.support.windowed import Windowed
 
+pytestmark = pytest.mark.processes
+
 with_terminal = pytest.mark.skipif(os.name != "posix", reason="Windows has no pseudo-terminals")
 LINES = [b"%999d\n" % number for number in range(2000)]
 """More than a pipe and the queue hold together."""

@@ -10,6 +10,8 @@ import pytest
 from coreto.launcher.program import unpacked
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 HOLDER = """
 import sys
 from pathlib import Path

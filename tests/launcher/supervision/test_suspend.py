@@ -15,7 +15,7 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.supervision.spawn import suspend
 from tests.support.running import plan, running
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
 THREADS = 20
 WITH_THREADS = f"""
 import sys, threading

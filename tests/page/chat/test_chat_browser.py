@@ -14,7 +14,7 @@ from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import LOW, PROJECTOR, Window, taught_cluster, windows
 from tests.support.pages import headers_of
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 HOSTILE = "<img src=x onerror=alert(1)> javascript:alert(2) data:text/html,x (https://example.org/a?b=1). #geral #none"
 OLD = 400
 """More messages than a window keeps."""

@@ -27,6 +27,8 @@ from tests.support.ports import accepts, free_base_port
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 SECONDS = 60
 BROWSERS = 20
 """More than the threads in which a page waits for the cluster."""

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from coreto.page.teaching import votes
 from coreto.page.teaching.classroom import Classroom
 from coreto.page.teaching.votes import ADDRESS_VOTERS_MAX, VOTERS_MAX, Votes
@@ -10,6 +12,8 @@ from coreto.teaching.learning_path import steps
 from coreto.teaching.lesson_file import lessons
 from coreto.teaching.manual import documents, questions
 from tests.page.web.site import Site
+
+pytestmark = pytest.mark.processes
 
 PAGES = documents()
 

@@ -15,6 +15,8 @@ from coreto.teaching.manual import documents
 from coreto.texts.user_text import UnreadableError
 from tests.support.program import run
 
+pytestmark = pytest.mark.processes
+
 PAGES = documents()
 
 

@@ -8,6 +8,8 @@ from coreto.page.teaching import protocol_scripts
 from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, ProtocolScripts, ScriptRequest, answer
 from coreto.simulator.script_player import read_lessons
 
+pytestmark = pytest.mark.processes
+
 KNOWN = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
 NAME = "late-short-append"
 

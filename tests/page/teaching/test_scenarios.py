@@ -9,6 +9,8 @@ from coreto.journal.events import Explained
 from coreto.page.teaching.scenarios import ScenarioProcess, list_scenarios
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize("language", ["en", "pt"])
 def test_every_question_of_the_guide_has_an_answer(language):

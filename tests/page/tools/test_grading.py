@@ -17,7 +17,10 @@ from tests.support.browser import serious_accessibility_problems
 from tests.tools.check.classes import HOSTILE, RULES, group, saved, small_class
 from tests.tools.check.system.misread import misread_class
 
-pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="stops the command with SIGINT")
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(sys.platform == "win32", reason="stops the command with SIGINT"),
+]
 LAPTOP = {"width": 1280, "height": 720}
 
 

@@ -11,6 +11,8 @@ from coreto.page.web.prompt_route import TabPrompts
 from coreto.prompt.commands import COMMANDS as TABLE
 from tests.prompt.conftest import FakeChat
 
+pytestmark = pytest.mark.processes
+
 
 def test_only_the_three_keys_of_the_page_grant_access():
     keys = Keys()

@@ -10,6 +10,8 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.page.web.prompt_route import TabPrompts
 from tests.prompt.conftest import FakeChat, FakeControl
 
+pytestmark = pytest.mark.processes
+
 TABS = [f"{number:016}" for number in range(20)]
 """More than the threads that Python has for short work on any machine with up to 15 processors."""
 

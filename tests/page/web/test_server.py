@@ -23,6 +23,8 @@ from tests.support.journals import real
 from tests.support.systems import needs_loopback_addresses
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture(scope="module")
 def site():

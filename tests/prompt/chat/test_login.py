@@ -13,6 +13,8 @@ from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
 from coreto.prompt.session import ChatSession
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def window(chat, tmp_path):

@@ -15,6 +15,8 @@ from coreto.prompt.interpreter.execution_lanes import Lanes
 from tests.support.sockets import free_address
 from tests.support.waiting import STATE_SECONDS, wait_until
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.fixture
 def lanes():

@@ -10,6 +10,8 @@ from coreto.prompt.interpreter import execution_lanes
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from tests.support.waiting import STATE_SECONDS, wait_until
 
+pytestmark = pytest.mark.processes
+
 STUCK_SECONDS = 0.02
 
 

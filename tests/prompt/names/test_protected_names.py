@@ -23,6 +23,8 @@ from coreto.wire.name_codes import code_in, new_code
 from tests.prompt.fake_screen import Person, Screen
 from tests.support.running import plan, running
 
+pytestmark = pytest.mark.processes
+
 OWNER = OwnerSecret(secrets.token_bytes(32))
 QUESTION = "so that only you can use it?"
 

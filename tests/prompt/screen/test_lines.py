@@ -21,6 +21,8 @@ from coreto.prompt.run import run_prompt
 from coreto.prompt.screen.line_mode import LineMode
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 ACCEPTANCE = "/login ana\n/channel geral\n/join geral\n/publish geral oi\n/history geral\n/servers\n/election\n"
 
 

@@ -13,6 +13,8 @@ from coreto.prompt.run import run_prompt
 from coreto.prompt.screen import screen_reader
 from coreto.prompt.screen.screen_reader import prefers_plain
 
+pytestmark = pytest.mark.processes
+
 
 @pytest.mark.parametrize(
     ("line", "said"),

@@ -18,6 +18,8 @@ from coreto.prompt.screen.terminal import BURST_MESSAGES_MAX
 from coreto.prompt.session import ChatSession
 from tests.prompt.fake_screen import Person, Screen, wait_for
 
+pytestmark = pytest.mark.processes
+
 CTRL_C, CTRL_D, CTRL_R, CTRL_Z, ENTER, TAB, UP = "\x03", "\x04", "\x12", "\x1a", "\r", "\t", "\x1b[A"
 PASTE = "\x1b[200~{}\x1b[201~"
 OUR_SEQUENCES = re.compile(r"\x1b\[\??[0-9;]*[A-Za-z]|\x1b\][012];[^\x07\x1b]*\x07|[\r\n\b]")

@@ -23,6 +23,8 @@ from tests.support.running import holdings
 from tests.support.waiting import wait_until
 from tests.teaching.scenarios.conftest import altered, broken, built_in, run
 
+pytestmark = pytest.mark.processes
+
 waits_in_vain = pytest.mark.nightly("waits for deadlines to pass; CI changes a line of other scenarios")
 
 

@@ -1,7 +1,11 @@
 """Deadlines are extended while the machine stalls, up to a limit."""
 
+import pytest
+
 from coreto.teaching.scenarios.stage import EXTENDED_LENGTH_MAX, EXTENSION_FACTOR, StallMeter
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.processes
 
 
 def test_deadline_without_stalls_expires_after_the_set_time():

@@ -11,6 +11,8 @@ from tests.support.repetitions import repetitions
 from tests.support.waiting import wait_until
 from tests.tools.capture.drawn_sockets import judge
 
+pytestmark = pytest.mark.processes
+
 
 class Relay:
     """Carries one connection to a port, and writes it to a wire."""

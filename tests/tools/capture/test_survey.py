@@ -12,6 +12,8 @@ from coreto.tools.capture.files import read_capture
 from tests.support.captures import BEGAN, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
 from tests.tools.capture.systems import HERE, moved, plain_proxy
 
+pytestmark = pytest.mark.processes
+
 EXPECTED = dict.fromkeys(SERVERS, "server") | dict.fromkeys(CLIENTS, "client")
 EXPECTED |= {role: role for role in ("broker", "proxy", "reference")}
 WAYS = [("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "127.0.1.1"), ("192.168.1.9", "192.168.1.9"), ("::1", "::1")]

@@ -26,6 +26,8 @@ from coreto.tools.check.rules.judging import judge
 from coreto.wire.codec import encode
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.processes
+
 STALL = 10.0
 
 

@@ -15,6 +15,8 @@ from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.system.report import SystemReport
 from tests.tools.check.classes import HOSTILE, RULES, group, saved, small_class
 
+pytestmark = pytest.mark.processes
+
 ENTRY = '[[decision]]\ngroup = "bia"\nrule = "P25"\nresult = "ok"\n'
 
 

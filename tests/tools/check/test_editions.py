@@ -8,6 +8,8 @@ import pytest
 
 from coreto.tools.check.editions import BUILT_IN, EditionError, built_in_text, read_edition
 
+pytestmark = pytest.mark.processes
+
 
 def own(tmp_path, text, encoding="utf-8"):
     path = tmp_path / "2027.toml"

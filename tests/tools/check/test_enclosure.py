@@ -16,6 +16,8 @@ from coreto.tools.check.programs.shell import CommandError, runnable_command, sp
 from coreto.tools.check.programs.submission import SubmissionError, read_submission
 from tests.tools.check.students import require_enclosure
 
+pytestmark = pytest.mark.processes
+
 
 def test_build_and_program_write_only_to_their_own_files(tmp_path):
     require_enclosure()

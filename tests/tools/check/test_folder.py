@@ -15,7 +15,7 @@ from coreto.tools.check.system.engine_run import SystemSetup
 from coreto.tools.check.system.report import judge
 from tests.tools.check.specimens import PATIENCE, WORDS, source
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 
 OUTSIDE = "written-by-a-submission"
 GOOD = source("client", "Good")

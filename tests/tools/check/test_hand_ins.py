@@ -25,6 +25,8 @@ from coreto.tools.check.system.record import Record, encode_record, read_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.simulation import recorded
 
+pytestmark = pytest.mark.processes
+
 COMPOSE = "services:\n  a:\n    build: .\n"
 
 

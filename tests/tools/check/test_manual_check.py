@@ -7,8 +7,12 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from coreto.launcher.config.addresses import is_free
 from tests.tools.check.specimens import STARTERS
+
+pytestmark = pytest.mark.processes
 
 DO = re.compile(r"^→ (Write this in the channel|Send this as a direct message to any user): (.*)$")
 CREATE = re.compile(r"^→ Create a channel with this name: (.*)$")

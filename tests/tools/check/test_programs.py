@@ -15,6 +15,8 @@ from coreto.tools.check.programs.submission import SubmissionError
 from tests.support.waiting import wait_until
 from tests.tools.check.specimens import EDITS, SPECIMENS, WORDS, source
 
+pytestmark = pytest.mark.processes
+
 
 def test_every_rule_has_a_program_that_breaks_it():
     assert set(ALL_RULES) <= set(EDITS)

@@ -1,11 +1,14 @@
 """What a report says first: what stopped, and when."""
 
 import msgspec
+import pytest
 
 from coreto.cli import main
 from coreto.tools.check.system.record import TapInput, encode_record
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.simulation import recorded
+
+pytestmark = pytest.mark.processes
 
 
 def with_exit(record, name, time):

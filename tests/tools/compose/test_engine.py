@@ -9,7 +9,7 @@ from coreto.cli.about.doctor import check_docker
 from coreto.tools.compose.engine import Engine, EngineError
 from coreto.tools.compose.workspace import Workspace
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="the stand-in is a shell script")
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(os.name != "posix", reason="the stand-in is a shell script")]
 
 CLIENTS = {
     "missing": None,

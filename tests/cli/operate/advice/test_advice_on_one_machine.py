@@ -20,6 +20,8 @@ from tests.support.roles import Layout
 from tests.support.running import plan, running
 from tests.support.waiting import wait_applied, wait_until
 
+pytestmark = pytest.mark.processes
+
 
 def wait_level(cluster):
     wait_applied(server["address"] for server in cluster.info()["servers"])

@@ -1,0 +1,51 @@
+"""When a test runs: by default, in CI, nightly, or for a release. CI also runs the default tests."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).parents[1]
+MARKED_TIERS = ("release", "nightly")
+"""Each of these takes the tests with its marker. CI takes all the rest."""
+
+
+class Listing:
+    """A list of folders, files and tests. The most specific line decides, and a line with ! excludes."""
+
+    def __init__(self, text):
+        self.listed = {}
+        for line in text.splitlines():
+            entry = line.partition("#")[0].strip()
+            if entry:
+                self.listed[entry.removeprefix("!")] = not entry.startswith("!")
+
+    def has(self, name):
+        """Whether a file or a test is listed. Its name is pytest's, such as
+        `tests/cli/teaching/test_tour.py::test_tour[pt]`."""
+        name = name.removeprefix("tests/")
+        ends = [separator.start() for separator in re.finditer(r"/|::|\[|$", name)]
+        return next((self.listed[name[:end]] for end in reversed(ends) if name[:end] in self.listed), False)
+
+    def has_part_of(self, file):
+        """Whether the file is listed, or one of its tests."""
+        prefix = file.removeprefix("tests/") + "::"
+        return self.has(file) or any(is_in and entry.startswith(prefix) for entry, is_in in self.listed.items())
+
+
+DEFAULT = Listing((TESTS / "default.txt").read_text("utf-8"))
+"""The default tier is a list, and not a marker, so that its run need not import the other files."""
+
+
+def selects_file(tier, path):
+    """Whether a run of this tier must import the file."""
+    return tier != "default" or DEFAULT.has_part_of(path.relative_to(TESTS).as_posix())
+
+
+def selects(tier, item):
+    for marked_tier in MARKED_TIERS:
+        if mark := item.get_closest_marker(marked_tier):
+            if not mark.args:
+                raise pytest.UsageError(f"{item.nodeid}: `{marked_tier}` needs the reason why CI leaves it out")
+            return tier == marked_tier
+    return tier == "ci" or (tier == "default" and DEFAULT.has(item.nodeid))
