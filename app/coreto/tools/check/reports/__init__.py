@@ -1,1 +1,1 @@
-"""Writes the results of checks."""
+"""Writes the results of checks as text, HTML, CSV, JSON and JUnit."""

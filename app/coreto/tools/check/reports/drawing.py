@@ -1,7 +1,8 @@
-"""Draws the moment of a verdict, and converts the record of a program's check into journal events.
+"""Draws the messages behind a verdict as a space-time diagram, with one lane for each program, for the HTML reports.
 
-The picture is a space-time diagram with one lane for each program. For a whole system, only the messages that the
-verdict cites as evidence are drawn, with a few neighbours.
+Coreto's diagrams are drawn from journal events. The check of a system has those already, in its *replay*: the journal
+that the tap writes from the record. Only the messages that the verdict cites as evidence are drawn, with a few
+neighbours. The record of a single program is first converted into events, by `events_of`.
 """
 
 from __future__ import annotations
@@ -36,14 +37,15 @@ TRIP_SECONDS = 0.0002
 AROUND_SECONDS = 0.02
 """Seconds that a diagram shows before and after the messages of a failure."""
 EVENTS_MAX = 40
+"""Maximum events in the picture of a single program."""
 CITED_MAX = 4
 NEIGHBOURS = 3
+"""The picture of a system has at most `CITED_MAX` cited messages, and `NEIGHBOURS` others near them."""
 KINDS_MAX = 6
-"""Maximum messages in the picture of a system: cited ones, others near them, and others if none is cited."""
 AFTER_SECONDS = 30.0
-"""How long after its moment the picture of a verdict without messages looks for some."""
+"""If a verdict cites no message, its picture has up to `KINDS_MAX` messages from the `AFTER_SECONDS` after its time."""
 ROUNDED_SECONDS = 0.1
-"""The precision of a verdict's moment."""
+"""A verdict's time is rounded to this."""
 MARK = "►"
 _CONTEXT_EVENTS = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
 
@@ -79,6 +81,7 @@ def with_pictures(report: SystemReport, events: Sequence[Event], start_time: flo
 
 
 def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: float) -> str:
+    """Return the SVG for one verdict about a system, or an empty string if there is no message to draw."""
     time = start_time + (verdict.time or 0.0)
     cited = [message.message for message in verdict.messages[:CITED_MAX]]
     shown_messages = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
@@ -108,7 +111,8 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
 def _labelled(event: Traced, *, is_cited: bool) -> Traced:
     """Return an event with the clock value that its message carries, and with `MARK` if the verdict cites it.
 
-    A broker has no clock of its own, but the value that it passes on may be the point of the verdict.
+    A broker has no clock of its own, so its events would show no value. But the value that it passes on may be what the
+    verdict is about.
     """
     clock = event.stamp if isinstance(event, Sent) else event.clock
     return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
@@ -146,11 +150,13 @@ def _events(report: CheckReport) -> Iterator[Event]:
 
 
 def _send_and_receive_events(message: ProgramMessage, number: int, time: float) -> Iterator[Event]:
+    """Yield the sending and the receipt of a message; only the sending if the checker withheld it. The record has just
+    one time for both, so the receipt is put `TRIP_SECONDS` later."""
     content = body_of(message)
     clock = number_at(content) or 0
     stamp = clock if 0 < clock <= CLOCK_MAX else 0
     kind = printable(content.service or "?")
-    checker = message.hop
+    checker = message.hop  # the checker's lane is named after the role that it plays
     program = CLIENTS if message.program == "client" else message.program  # the lane of all clients
     source, target = (program, checker) if message.sent else (checker, program)
     roles = {checker: checker, program: program if program in (CLIENTS, "reference") else "server"}

@@ -1,4 +1,5 @@
-"""Writes reports for other programs: as JSON, as JUnit, and for Gradescope."""
+"""Writes reports for other programs: as JSON, as JUnit XML, and for Gradescope, a grading service. Also reads
+`--weights`, the points of each rule."""
 
 from __future__ import annotations
 
@@ -38,9 +39,10 @@ COURSE_POINTS = (
     (0.75, (31,)),  # its replication: 1
     (0.25, (32,)),
 )
-"""For `--weights course`: the points of each rule, and the rules that have them; 5 stands for P5.
+"""The points for `--weights course`. `(0.25, (4, 13))` gives 0.25 points each to the rules P4 and P13.
 
-The sum for each program is from the marking sheet of 2025; the split within it is ours.
+Each comment has the sum of its line; the last two lines share one. The sum for each program is from the course's
+marking sheet of 2025; the split among the rules is Coreto's own.
 """
 
 
@@ -62,7 +64,7 @@ def write_file(path: Path, text: str, report_progress: Callable[[str], None] | N
 
 
 def report_data(report: Report) -> dict[str, Any]:
-    """Return the JSON of a report. Programs and systems were released with different keys."""
+    """Return a report as data for JSON. Programs and systems have different keys, which were released and must stay."""
     if isinstance(report, SystemReport):
         data: dict[str, Any] = msgspec.to_builtins(report)
         del data["pictures"]
@@ -110,6 +112,7 @@ def _message_data(message: ProgramMessage) -> dict[str, Any]:
 
 
 def _for_json(value: object) -> object:
+    """Return a decoded value in a form that JSON can hold: bytes, NaN, infinity and the like become text."""
     if isinstance(value, Mapping):
         return {printable(key): _for_json(item) for key, item in value.items()}
     if isinstance(value, list):

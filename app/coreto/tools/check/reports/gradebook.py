@@ -1,7 +1,9 @@
-"""The results of a class together with the teacher's decisions, and the files that are written from both.
+"""Combines the results of a class with the teacher's file of decisions, and writes the pages and tables from them.
 
-First the teacher's corrections change a group's reading, and its saved record is judged again. Then the teacher's
-decisions replace single verdicts.
+A group's results go through two stages, each time that the file is read:
+
+1. *Corrections* say what one of the group's messages really means. Its saved record is judged again with them.
+2. *Decisions* replace single verdicts.
 """
 
 from __future__ import annotations
@@ -42,8 +44,9 @@ class Outputs(msgspec.Struct, frozen=True, kw_only=True):
     folder: Path
     weights: Mapping[str, float]
     excel: bool = False
+    """Whether the CSV is written for a spreadsheet, with headings in the reader's language."""
     older: bool = False
-    """Whether the CSV has the columns and numbers of the first release that had this table."""
+    """`--older-forms`: whether the CSV has the columns and numbers of the first release that had this table."""
     files: Mapping[str, Path] = {}
     """Further files, by their kind: `csv`, `html` or `junit`."""
 
@@ -57,8 +60,12 @@ class Gradebook:
         self.outputs = outputs
         self.path = outputs.folder / FILE
         self._recorded_groups = checked_groups
+        """The results as the check left them. `read` derives `_undecided_groups`, with the corrections, and `groups`,
+        with the decisions too."""
         self._corrected: dict[str, tuple[Corrections, GroupResults]] = {}
+        """A cache: by a group's name, its latest corrections and its results with them."""
         self._written_groups: dict[str, GroupResults] = {}
+        """By a group's name, the results that its page on the disk shows."""
         self.read()
 
     def read(self) -> None:
@@ -72,8 +79,8 @@ class Gradebook:
         self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._undecided_groups]
 
     def decide(self, name: str, result: DecisionResult, remarks: Mapping[str, str]) -> None:
-        """Save a decision about the rules in `remarks`. Raise `KeyError` if there is no such group or rule, and
-        `DecisionsError` if it cannot be saved."""
+        """Save one result for several rules of the group `name`. `remarks` has each rule with the teacher's remark.
+        Raise `KeyError` if there is no such group or rule, and `DecisionsError` if the decision cannot be saved."""
         group = {group.name: group for group in self._undecided_groups}[name]
         checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
@@ -83,7 +90,8 @@ class Gradebook:
         self.read()
 
     def correct(self, name: str, key: str, meaning: str | None) -> None:
-        """Save what a row of the reading means, or with None take that back. The errors are those of `decide`."""
+        """Save the meaning of the row `key` in the reading of the group `name`; None takes a correction back. Raise
+        `KeyError` for an unknown group, row or meaning, and `DecisionsError` if the correction cannot be saved."""
         system = {group.name: group.system for group in self._undecided_groups}[name]
         if system is None or meaning not in {row.key: (None, *row.choices) for row in system.reading}[key]:
             raise KeyError(meaning)
@@ -114,6 +122,7 @@ class Gradebook:
         report = judge(saved, teacher=corrections)
         changed = {verdict.rule for verdict in group.system.verdicts if verdict not in report.verdicts}
         pictures = {rule: svg for rule, svg in group.system.pictures.items() if rule not in changed}
+        # A note such as "P20: ..." explains the old verdict of that rule.
         notes = tuple(note for note in group.notes if note.partition(":")[0] not in changed)
         return replace(group, system=replace(report, pictures=pictures), notes=notes)
 
@@ -135,6 +144,7 @@ class Gradebook:
         for line, entry in self._correction_lines:
             if (system := systems.get(entry.group)) is None:
                 yield f"{self.path}:{line}: " + _("no group with this name has a system in this check.")
+            # In the reading, the key of a row without a name ends in a slash: `lamport/`.
             elif {entry.row, f"{entry.row}/"}.intersection(system.unmatched):
                 problem = _("the reading has no such row, or the row cannot have this meaning")
                 yield f"{self.path}:{line}: {problem}."
@@ -150,7 +160,8 @@ class Gradebook:
                 self._written_groups[group.name] = group
 
     def write(self, report_progress: Callable[[str], None] | None = None) -> None:
-        """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""
+        """Write all files; raise `FormatError` if that fails. The CSV files come last: one that is open in a
+        spreadsheet may be locked, and that must not keep the pages from being written."""
         folder = self.outputs.folder
         weights = self.outputs.weights
         self.write_pages()

@@ -14,10 +14,12 @@ from coreto.tools.check.rules.rule import AnyRule, Result, applicable_rules, par
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 
 FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
+"""The heading for the rules whose numbers begin with each letter."""
 
 
 class RuleDescription(msgspec.Struct, frozen=True):
-    """A rule in the reader's language."""
+    """A rule in the reader's language. `rule` is its number, `part` the parts of the assignment that it belongs to,
+    `do` the advice, `result` the usual result if it is broken, and `demands` the assignment's sentences."""
 
     rule: str
     title: str
@@ -30,7 +32,11 @@ class RuleDescription(msgspec.Struct, frozen=True):
 
 
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[RuleDescription]:
-    """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
+    """Describe the rules that apply in these editions; or the one with this number, whether it applies or not.
+
+    The rules for single programs are looked up in the edition `for_programs`, and those for systems (P) in each edition
+    of `for_systems`.
+    """
     rules_by_edition: list[tuple[Edition, Sequence[AnyRule]]]
     rules_by_edition = [
         (for_programs, applicable_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"
@@ -46,6 +52,7 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
 
 
 def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> RuleDescription:
+    """Describe a rule with its demands in all `editions`, and with its part in the edition `last`."""
     demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
     why = _(rule.why) if rule.why else ""
     fix = _(rule.advice) if rule.advice else ""

@@ -1,6 +1,7 @@
 """Writes reports as HTML: a verdict, the report on a program or a system, a group, and the table of a class.
 
-A *card* is the HTML of one verdict.
+A *card* is the HTML of one verdict. A class has three kinds of pages: `group_page` for one group, `index_page` with the
+table and links to those, and `folder_page` with everything in one file.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ _SECTIONS = (
 )
 
 Card = Callable[[AnyVerdict, Report | None], str]
-"""Writes a verdict. The report is None for a rule of something that could not be run."""
+"""A function that returns the HTML of a verdict. The report is None if the program or system could not be run."""
 
 
 def style_sheet() -> str:
@@ -50,7 +51,8 @@ def style_sheet() -> str:
 
 
 def document(title: str, body: str, head: str = "") -> str:
-    """Return a whole page. Unless `head` names other files, it needs none."""
+    """Return a whole page. By default the style sheet is embedded, so the page needs no other file. `head` replaces
+    that style sheet."""
     return html_start(title, head or f"<style>{style_sheet()}</style>") + f"{body}\n"
 
 
@@ -60,7 +62,7 @@ def report_page(report: Report) -> str:
 
 
 def group_page(group: GroupResults, weights: tables.Weights | None = None) -> str:
-    """Return a page that names no other group. Without `weights`, it has no points."""
+    """Return a group's page. It names no other group, so the group may get it. Without `weights`, it has no points."""
     return document(group.name, _group_heading(group, weights) + group_body(group, anchored_card))
 
 
@@ -137,6 +139,7 @@ def _mark(verdict: AnyVerdict) -> str:
 
 
 def anchored_card(verdict: AnyVerdict, report: Report | None) -> str:
+    """Return a card that a link such as `report.html#P23` leads to."""
     return card(verdict, report, attributes=f' id="{verdict.rule}"')
 
 
@@ -160,7 +163,10 @@ def grade_sentence(grade: Grade | None) -> str:
 
 
 def group_body(group: GroupResults, write_card: Card, *, with_untried: bool = False) -> str:
-    """`with_untried` also shows the rules that could not be tried, and that the teacher has not decided."""
+    """Return a group's notes and reports. A note that only repeats a cause from a report is left out.
+
+    `with_untried` also shows the rules that could not be tried, and that the teacher has not decided.
+    """
     reports = group.every_report()
     reported_causes = []
     for report in reports:
@@ -189,7 +195,8 @@ def _reading(report: SystemReport | None) -> str:
 
 
 def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
-    """`correction` returns the HTML with which a person corrects a row. Rows in doubt come first."""
+    """Return the reading as a table, with the rows in doubt first. `correction` returns the HTML with which a person
+    corrects a row."""
     heads = (_("message or container"), _("example"), _("taken for"), _("to correct it"))
     lines = [
         f'<tr class="basis-{row.basis}">'
@@ -234,6 +241,7 @@ def _report(report: Report, write_card: Card) -> Iterator[str]:
 
 
 def stops(report: SystemReport) -> str:
+    """Return the containers that exited, and the bots that went silent, each with the last lines of its log."""
     return "".join(
         f'<div class="stop">{tag("b", time_text(stop.time))} {escape(stop.text)}{block(stop.lines)}</div>'
         for stop in report.stops
@@ -307,7 +315,7 @@ def _cell(verdict: AnyVerdict | None, address: str) -> str:
         return '<td class="mark">'
     hint = escape(f"{verdict.rule} {verdict.title}: {decision_sentence(verdict) or _(RESULTS[verdict.result])}")
     mark = _mark(verdict)
-    # A keyboard would need a thousand steps to get past the table.
+    # The links are left out of the tab order: otherwise it would take a thousand key presses to get past the table.
     mark = f'<a href="{escape(address)}#{verdict.rule}" tabindex="-1">{mark}</a>' if address else mark
     decided_class = " decided" if _is_decided_by_teacher(verdict) else ""
     return f'<td class="mark {_css_class(verdict)}{decided_class}" title="{hint}">{mark}'

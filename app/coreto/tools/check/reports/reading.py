@@ -1,4 +1,9 @@
-"""Puts the reading of a group's system into words, for the text report and the pages."""
+"""Puts the reading of a group's system into words, for the text report and the pages.
+
+The reading is the table of what Coreto takes each kind of message for (see `system.reading`). A row's key has two
+parts: `kinds/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` for the field of the logical clock. Its *basis*
+says where its meaning comes from; "shown" means that the traffic has confirmed it.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +74,8 @@ def meaning_text(row: ReadingRow, meaning: str) -> str:
 
 
 def offered_line(row: ReadingRow) -> str:
-    """Return the line that sets a row, with its other values in a comment."""
+    """Return the line for the table `[tap]` of `check.toml` that gives a row its present meaning. A comment in the line
+    lists the other meanings that a person may choose."""
     if not row.choices:
         return ""
     other_choices = ", ".join(printable(choice, NAME_MAX) for choice in row.choices if choice not in ("", row.meaning))

@@ -1,6 +1,7 @@
-"""Writes the results of a class: as text, CSV, JSON and JUnit.
+"""Writes the results of a class: as text, CSV, JSON and JUnit. `folder_` in a name stands for `coreto check folder`.
 
-A verdict has `checked`, the check's own result, only if the teacher has decided its rule.
+If the teacher has decided a rule, its verdict has the check's own result in `checked`. So `if verdict.checked` means
+"decided by the teacher"; the tables mark that with `*`.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from coreto.tools.check.rules.rule import DECIDED, MARKS, RESULTS
 SUBJECT_SHARE = 1 / 3
 """A rule is a subject for a lesson if at least this share of the groups with a verdict on it broke it."""
 SUBJECT_GROUPS = 2
+"""At least this many groups must have broken it, too."""
 NAME_COLUMNS = 24
 RULES_SHOWN = 5
 """Maximum rules with the same result in a line of the text table."""
@@ -47,7 +49,8 @@ def _rule_numbers(**last: int) -> frozenset[str]:
 
 OLDER_FIRST_RULES = _rule_numbers(C=16, S=13, R=4)
 FIRST_RULES = _rule_numbers(C=17, S=13, R=4, P=33)
-"""The rules whose CSV columns come before `wrong`. Scripts count columns, so every later rule is appended."""
+"""The rules whose CSV columns come before `wrong`, with `--older-forms` and without. Users' scripts find a column by
+its position, so the column of any later rule goes at the end."""
 _HEADINGS = {
     "group": N_("group"),
     "wrong": N_("wrong"),
@@ -171,7 +174,8 @@ def _group_data(group: GroupResults, weights: Weights) -> dict[str, Any]:
 
 
 def folder_junit(groups: Sequence[GroupResults]) -> str:
-    """A group of which nothing could be run is a suite with one error."""
+    """Return the class as JUnit XML. A group with no report, or with an invalid `check.toml`, gets a suite with one
+    error."""
     empty = [group for group in groups if not group.is_whole or not group.every_report()]
     return junit(
         [
@@ -217,7 +221,8 @@ def rules_in(groups: Sequence[GroupResults]) -> list[str]:
 
 
 def _not_ok(group: GroupResults) -> str:
-    """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
+    """List a group's rules by their result, as in `✗ P23  ? P11 P12`. A rule that is `ok` is listed only if the teacher
+    has decided that."""
     lists = []
     for result in sorted(RESULTS, key=lambda result: result == "ok"):
         verdicts = (

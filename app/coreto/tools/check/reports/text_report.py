@@ -18,7 +18,7 @@ from coreto.tools.check.system.report import EvidenceMessage, SystemReport
 from coreto.wire.names import printable
 
 EXPLAINED_RESULTS = ("wrong", "fragile", "differs")
-"""Results that are explained, the worst first."""
+"""The results for which a report shows the cause and the fix, the worst first."""
 INDENT = "      "
 HEADLINE_COLUMNS = 70
 """Width of a headline in columns."""
@@ -90,7 +90,8 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Ite
 
 
 def headline(verdict: AnyVerdict) -> str:
-    """Return a rule's title, or its sentence of failure if the check itself has found it broken."""
+    """Return a rule's `failure_title` if the rule is broken, and else its title. A rule that only the teacher has
+    called wrong keeps its title, because the check has not seen that failure."""
     rule = EVERY_RULE[verdict.rule]
     is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
     return _(rule.failure_title if is_broken and rule.failure_title else rule.title)
@@ -107,7 +108,8 @@ def decision_sentence(verdict: AnyVerdict) -> str:
 
 
 def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
-    """Return what leads from a verdict to its fix, each with a label."""
+    """Return the hints for a verdict, each as a label and a text: the tap's findings, the fix, and the commands that
+    repeat the check and show its messages."""
     hints = [(_("Tap:"), finding) for finding in verdict.findings]
     if verdict.result in EXPLAINED_RESULTS:
         if advice := EVERY_RULE[verdict.rule].advice:
@@ -120,8 +122,8 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
 
 
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
-    """Yield the messages and other lines that show a verdict. A system's messages come with their bytes only if
-    the rule is about those."""
+    """Yield the messages and other lines that are the evidence for a verdict. The messages of a single program always
+    come with their bytes; those of a system only if the rule is about the format."""
     if verdict.messages and isinstance(verdict.messages[0], ProgramMessage):
         yield from _field_lines(verdict)
     for message in verdict.messages:
@@ -155,7 +157,7 @@ def _stop_lines(report: SystemReport) -> Iterator[str]:
 
 
 def _open_lines(report: Report) -> Iterator[str]:
-    """Rules that lack a verdict for the same reason share one line."""
+    """Yield the rules without a verdict. Those that lack it for the same reason share one line."""
     for result in ("no verdict", "not reached"):
         verdicts_by_cause: dict[str, list[AnyVerdict]] = {}
         for verdict in report.verdicts:
@@ -209,7 +211,12 @@ def retry_command(report: CheckReport, rule: str) -> str:
 
 
 def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
-    """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
+    """Yield the messages that led to a verdict, each with the bytes and the value of the field in question:
+
+    got   reply to login  … a5 63 6c 6f 63 6b 07   "clock": 7
+    sent  users           … a5 63 6c 6f 63 6b 02   "clock": 2   <- here
+                               c  l  o  c  k
+    """
     rows = [(_direction(message), _label(message), *_field_forms(message, verdict.key)) for message in verdict.messages]
     direction_width, label_width, octets_width = (max(len(row[column]) for row in rows) for column in range(3))
     for index, (direction, label, octets, letters, meaning) in enumerate(rows):
