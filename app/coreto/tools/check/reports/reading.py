@@ -1,7 +1,7 @@
 """Puts the reading of a group's system into words, for the text report and the pages.
 
-The reading is the table of what Coreto takes each kind of message for (see `system.reading`). A row's key has two
-parts: `kinds/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` for the field of the logical clock. Its *basis*
+The reading is the table of what Coreto takes each kind of message for (see `system.reading`). A row has a key such
+as `kinds/client/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` for the field of the logical clock. Its *basis*
 says where its meaning comes from; "shown" means that the traffic has confirmed it.
 """
 

@@ -3,6 +3,10 @@
 The rules about Lamport clocks compare the clock values of such pairs. The order on the wire alone proves nothing: a
 message may arrive and not yet be read, and two threads may overtake each other. So a pair needs a reason, such as "a
 reply follows its request" or "a REQ socket waits for the reply before it sends again".
+
+A message's `number` is its position in the capture, so comparing two numbers tells which was on the wire first. Its
+`sender` differs from its `author` if a broker or a proxy has passed it on. A *post* is the publication of a chat
+message. An *echo* is a reply that only repeats the clock value of its request.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ from coreto.tools.check.system.timeline import NEVER
 from coreto.tools.check.system.traffic import MARK, marks_in
 
 ECHOES_MIN = 3
-"""Replies count as echoes only if they have followed so many jumps in the requests' clock values."""
+"""Replies count as echoes only if they have followed this many jumps of more than 1 in the requests' clock values."""
 
 
 class MessagePair(NamedTuple):
@@ -44,7 +48,7 @@ def is_clock_guessed(facts: Facts) -> bool:
 
 
 def _may_number_requests(facts: Facts) -> bool:
-    """Whether most replies repeat what was taken for the request's clock, and have another number for their own."""
+    """Whether most replies repeat what was taken for the request's clock, and have another number as their clock."""
     pairs = [(facts.clock_of(call.request), call.reply) for call in facts.calls if call.reply]
     repeats = sum(
         clock != facts.clock_of(reply) and clock in [leaf.value for leaf in reply.content.counters]
@@ -55,7 +59,8 @@ def _may_number_requests(facts: Facts) -> bool:
 
 
 def messages_with_unclear_clock(facts: Facts) -> list[Message]:
-    """Return the messages with numbers of which none is known to be the clock, if a program has sent many of them."""
+    """Return the messages that may have a clock, but in which none was recognised. Return none at all if they are rare:
+    for some program and pattern of message, they must be more than 2, and more than a tenth."""
     messages = [message for message in facts.clocked_messages if message.is_transparent]
     unclear_messages = [
         message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)
@@ -67,7 +72,11 @@ def messages_with_unclear_clock(facts: Facts) -> list[Message]:
 
 
 def clock_jumps(facts: Facts) -> list[MessagePair]:
-    """Return each received message that was ahead of its receiver's clock, with the next message of that receiver."""
+    """Return each received message that was ahead of its receiver's clock, with a later message of that receiver.
+
+    Only these pairs show whether a program takes the maximum. If its previous message already had a higher value than
+    the received one, its next would be higher in any case.
+    """
     pairs = [pair for pair in _causal_pairs(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
     pairs += [pair for bot in facts.bots for pair in requests_after_publications(facts, bot)]
     previous_message = {
@@ -107,8 +116,11 @@ def clock_rises(facts: Facts, pair: MessagePair) -> bool:
 
 
 def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]:
-    """Yield a publication that is far ahead of a bot's last reply, and the bot's next request. A bot may read its
-    subscriptions late, so a request that stays behind counts only if the bot had printed the publication."""
+    """Yield pairs of a publication whose clock value is far ahead of a bot's, and the bot's next request.
+
+    A bot may read its subscriptions late, and then rightly sends a lower value. So a request with a lower value counts
+    only if the bot's log shows that it had printed the publication before.
+    """
     print_times = {mark: entry.time for entry in reversed(facts.log(bot)) for mark in MARK.findall(entry.text)}
     sent_marks = {call.mark for call in facts.calls_for("publish")}
     deliveries = [
@@ -133,8 +145,11 @@ def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]
 
 
 def echoed_clock(facts: Facts) -> MessagePair | None:
-    """Return a request and its reply, if a program answers every request with the value that it got. A counter of its
-    own could match by chance only while the values go up in steps of 1."""
+    """Return a request and its reply, if a program answers every request with the clock value that it got.
+
+    A counter of its own could match by chance only while the values go up in steps of 1, so they must also jump. The
+    reference is exempt unless the edition demands a clock of it (see `Facts.clocked_messages`).
+    """
     pairs_by_sender: dict[str, list[MessagePair]] = defaultdict(list)
     exempt_sender = "" if facts.has_fixed_names else facts.reference
     for pair in _causal_pairs(facts):
@@ -149,7 +164,8 @@ def echoed_clock(facts: Facts) -> MessagePair | None:
 
 
 def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each two messages in a row from a socket that must receive in between, so that they were made in order."""
+    """Yield each two messages in a row on one connection: two replies, or two requests of a bot. The sender must
+    receive in between, so it made them in this order. A request that is only sent again is left out."""
     connections: dict[tuple[int, str], list[Message]] = defaultdict(list)
     for message in facts.clocked_messages:
         if message.sender == message.author and (message.pattern == "reply" or message.sender in facts.bots):
@@ -161,8 +177,8 @@ def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
 
 
 def clock_setbacks(facts: Facts) -> list[MessagePair]:
-    """Return each two replies in a row from a REP socket between which the clock fell far. A reply that is sent again
-    from a cache has its old value."""
+    """Return each two replies in a row from a REP socket between which the clock fell far. A reply that occurs twice is
+    left out: a server may answer a repeated request from a cache, with the old value."""
     send_counts = Counter((message.sender, message.body) for message in facts.clocked_messages)
     return [
         pair
@@ -229,8 +245,11 @@ def consecutive_posts(facts: Facts) -> Iterator[MessagePair]:
 
 
 def posts_with_replies(facts: Facts) -> Iterator[MessagePair]:
-    """Yield a publication and the reply that a server sent for the same request: one with the reply's clock value, if
-    there is any. A value deep inside a copy for other servers may be data, and not the clock of the message."""
+    """Yield pairs of a publication and the reply that a server sent for the same request.
+
+    If several publications have the request's text, one with the reply's clock value is preferred. A publication that
+    is no post counts only if its clock is a top-level field: a deeper one may belong to data that is being replicated.
+    """
     posts = set(facts.posts)
     carriers: dict[tuple[str, str], list[Message]] = defaultdict(list)
     for message in facts.publications:
@@ -255,7 +274,12 @@ def _is_quoted(facts: Facts, pair: MessagePair) -> bool:
 
 
 def _causal_pairs(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each message that a program had certainly read before it made the second one."""
+    """Yield pairs of a message that a program had certainly read, and one that it made afterwards:
+
+    - a request, and the reply to it;
+    - a reply of the reference, and the server's reply to the first request that came `READ_SECONDS` or more later;
+    - a reply to a bot, and the bot's next request.
+    """
     for served_calls in facts.served_calls.values():
         yield from (
             MessagePair(served_call.request, served_call.reply) for served_call in served_calls if served_call.reply

@@ -1,4 +1,7 @@
-"""Runs the check of a group's system on the user's Docker or Podman, and returns its record."""
+"""Runs the check of a group's system on the user's Docker or Podman, and returns its record.
+
+`tools.compose` builds and runs the containers, and `steps` decides what is done to them. This module joins the two.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +35,14 @@ from coreto.tools.compose.run import ProjectRun
 BUILD_SECONDS = 900.0
 START_SECONDS = 300.0
 RUN_SECONDS = 900.0
+"""The time limits for building a project, for starting it, and for the whole run."""
 PATHS_MAX = 12
 """Maximum files that are read one by one from a container; if it has written more, their folders are read."""
 PROTOS_MAX = 50
 PROTO_BYTES_MAX = 1 << 20
 DRAINED_MESSAGES_MAX = 10_000
-"""Publications that a subscriber of the check discards after each pause."""
+"""Maximum publications that the check's subscriber discards after each pause. It subscribes only so that the
+publications are sent, and thus captured; it has no use for them itself."""
 CONNECT_SECONDS = 3.0
 """Extra time for the first reply on a new connection."""
 
@@ -64,8 +69,11 @@ def record_system(
     stop: threading.Event,
     teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
-    """Build and start a project, use it, and inject faults. Whatever prevents that is in the record's `error_text`. The
-    steps follow the teacher's corrections too."""
+    """Build and start a project, use it, and inject faults. If that fails, the record has the reason in `error_text`.
+
+    Raise `StoppedError` once `stop` is set. The steps choose their requests by the reading, so they need the teacher's
+    corrections already during the run.
+    """
     record = Record(edition=setup.edition, teacher_corrections=teacher_corrections)
     limits = ProjectLimits(
         memory_mib=setup.memory_mib,
@@ -89,6 +97,7 @@ def record_system(
         ) as run:
             record.members = [_project_container(container) for container in run.containers.values()]
             record.protos = _proto_files(run.folder)
+            # A `check.toml` beside the chosen compose file counts before the one at the top of the project.
             corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
             has_own_corrections = setup.file and corrections_file.is_file()
             record.corrections = read_corrections(corrections_file if has_own_corrections else run.folder)
@@ -112,6 +121,7 @@ def record_system(
 
 
 def _build_reporter(report_progress: Callable[[str], None], stop: threading.Event) -> Callable[[BuildProgress], None]:
+    """Return a callback for the build, which reports each set of services once, and ends the build if `stop` is set."""
     reported_services: set[tuple[str, ...]] = set()
 
     def report(progress: BuildProgress) -> None:
@@ -140,8 +150,7 @@ def _proto_files(folder: Path) -> dict[str, bytes]:
 
 
 class _EngineSystem:
-    """The `RunningSystem` on which the steps work, implemented by a `ProjectRun`. That protocol explains the
-    methods."""
+    """Implements `step_actions.RunningSystem` with real containers. That protocol explains the methods."""
 
     def __init__(self, run: ProjectRun, recording: Recording, stop: threading.Event) -> None:
         self._stop = stop
@@ -233,6 +242,7 @@ class _EngineSystem:
         return contents, is_whole
 
     def _connect(self, socket_type: int, host: str, port: int) -> zmq.Socket[bytes]:
+        """Connect to a container. `forward` returns an address on this computer that leads to its port."""
         if (host, port) not in self._addresses:
             self._addresses[host, port] = self._run.forward(host, port)
         socket = self._context.socket(socket_type)

@@ -1,7 +1,12 @@
 """All that the rules may ask about one run of a group's system. Each table is computed once, when first needed.
 
-`Timeline` has the containers and the check's actions, and `ClientFacts` the clients. `Facts` adds the servers: ranks,
-lists, heartbeats, requests for the time, and announcements.
+`Facts` is the last of three classes that build on each other. `Timeline` has the containers and the check's actions,
+and `ClientFacts` the clients. `Facts` adds the servers: ranks, lists, heartbeats, requests for the time, and
+announcements. `self.meaning` is what the tap has inferred about each message.
+
+Who coordinates is not known in advance, and shows in two ways. A *claim* is a message that names a coordinator; an
+*announcement* is a claim that is published on the topic of elections. And servers ask the coordinator for the time, so
+the *hub*, the server that takes part in every such exchange, is probably the coordinator.
 """
 
 from __future__ import annotations
@@ -18,7 +23,7 @@ from coreto.tools.check.system.traffic import marks_in
 from coreto.tools.compose.plan import VISITOR
 
 READ_SECONDS = 0.5
-"""A thread that has received a message has acted on it after this time."""
+"""A program is assumed to have acted on a message this many seconds after it has arrived."""
 
 
 class CoordinatorClaim(NamedTuple):
@@ -44,7 +49,8 @@ def participants(messages: Iterable[Message]) -> set[str]:
 
 
 def hubs_of(exchanges: Sequence[Message]) -> set[str]:
-    """Return the servers that are at one end of every exchange. With two servers, both are."""
+    """Return the servers that are at one end of every exchange, except the middle of a chain. With two servers, both
+    are hubs."""
     if not exchanges:
         return set()
     ends = [{message.sender, message.receiver} for message in exchanges]
@@ -52,8 +58,8 @@ def hubs_of(exchanges: Sequence[Message]) -> set[str]:
 
 
 def chains_in(exchanges: Sequence[Message]) -> list[TimeRequestChain]:
-    """Return the servers that are asked for the time by one server, and ask another. A coordinator that reads the
-    others' clocks also asks those who ask it, and is no such middle."""
+    """Return the chains among requests for the time: C asks B, and B asks A. Two servers that ask each other are left
+    out, because a coordinator that reads the others' clocks also asks those who ask it."""
     last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
     one_way = [
         message
@@ -72,6 +78,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def reference(self) -> str:
+        """The name of the reference's container, or an empty string if there is none."""
         return next(iter(self.hosts_with_role("reference")), "")
 
     @cached_property
@@ -89,7 +96,7 @@ class Facts(ClientFacts):
         return [request for requests in self.requests_to_reference.values() for request in requests]
 
     def heartbeats(self, server: str) -> list[Message]:
-        """Return a server's heartbeats. Its first request after a start is none: that registers the server."""
+        """Return a server's heartbeats. Its first request after a start does not count: that registers the server."""
         requests = self.requests_to_reference[server]
         start_times = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
         registrations = {
@@ -101,7 +108,11 @@ class Facts(ClientFacts):
 
     @cached_property
     def server_listings(self) -> list[tuple[Message, Message]]:
-        """The requests that the reference answers with its list, each with its reply."""
+        """The requests that the reference answers with its list of servers, each with its reply.
+
+        A reply is a list if it names several servers, or names one and contains a list or answers a request for one.
+        All requests with the same shape then count too, also those that got an empty list.
+        """
         pairs = [
             (message, self.replies[message.number])
             for message in self.direct_messages
@@ -119,7 +130,11 @@ class Facts(ClientFacts):
         return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
     def first_list_without(self, outage: Outage) -> Message | None:
-        """Return the first list during an outage that has a survivor, but not the dead server."""
+        """Return the first list during an outage that has a survivor, but not the dead server.
+
+        A missing name proves a removal only if the server's name can be recognised: it was in a list before, or in one
+        of the server's own first requests.
+        """
         was_listed = outage.name in self.meaning.server_names().values() and any(
             self.meaning.servers_in(message.wire) == {outage.name}
             for message in self.requests_to_reference.get(outage.name, ())[:3]
@@ -144,7 +159,8 @@ class Facts(ClientFacts):
         return {} if self._is_server_count(rank_by_server) else rank_by_server
 
     def _is_server_count(self, ranks: dict[str, int]) -> bool:
-        """Whether a number that no key calls a rank is the number of servers: in the end, each is sent that number."""
+        """Whether what was taken for the ranks is really the number of servers so far. Both give 1, 2, 3 at the start.
+        But a count is the same for all when they register again, and has no key such as `rank`."""
         first_replies = self.replies_to(requests[0] for requests in self.requests_to_reference.values() if requests)
         if len(ranks) < 2 or any(says("rank", leaf.key) for reply in first_replies for leaf in reply.leaves):
             return False
@@ -160,8 +176,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def server_messages(self) -> list[Message]:
-        """What servers sent to other servers, or published, except replies and posts. A request through the broker is
-        here with its last hop."""
+        """What servers sent to other servers, or published, except replies and what is published on a channel. Of a
+        request that went through the broker, this has the hop that reached the other server."""
         servers = set(self.servers)
         channels = {call.channel for call in self.calls}
         direct_messages = [
@@ -186,7 +202,8 @@ class Facts(ClientFacts):
         ]
 
     def has_mark(self, message: Message) -> bool:
-        """Whether a message carries data of the check's own requests. The search for `qz` only saves time."""
+        """Whether a message carries data of the check's own requests. Every mark begins with `qz`; the search for that
+        only saves time."""
         return any(b"qz" in frame for frame in message.wire.frames) and bool(marks_in(message))
 
     @cached_property
@@ -244,8 +261,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def clocked_messages(self) -> list[Message]:
-        """The messages that must have a logical clock. Only the edition with fixed names demands one of the
-        reference."""
+        """The messages that must have a logical clock. The reference's replies must have one only in an edition that
+        fixes the names of fields, as that of 2025 does."""
         exempt_senders = [] if self.has_fixed_names else self.hosts_with_role("reference")
         return [
             message
@@ -255,12 +272,14 @@ class Facts(ClientFacts):
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
-        """Whether the live analysis took another field for the logical clock than the final one does."""
+        """Whether the tap, while it read the traffic, took another field for the logical clock than the analysis of the
+        whole record does. Its findings about clocks are then not to be trusted."""
         return any(self.meaning.revises_clock(message.wire) for message in self.clocked_messages)
 
     # The coordinator.
 
     def _named_coordinator(self, message: Message) -> str:
+        """Return the server that a message names as the coordinator. An announcement in an ignored row names none."""
         is_ignored = self.meaning.act(message.wire) == "announcement" and not self.purpose(message)
         return "" if is_ignored else self.meaning.coordinator(message.wire)
 
@@ -269,13 +288,13 @@ class Facts(ClientFacts):
 
     @cached_property
     def servers_topic_messages(self) -> list[Message]:
-        """The publications on the topic of announcements, other than copies."""
+        """The publications on the topic of elections, which the assignment calls `servers`, except replicated data."""
         return [message for message in self.peer_messages if self.meaning.lane(message.wire) == "topic"]
 
     @cached_property
     def announcements(self) -> list[CoordinatorClaim]:
-        """The announcements of a coordinator. A server whose name in messages is not known is taken to announce
-        itself, as the assignment asks."""
+        """The announcements of a coordinator. If the announced name belongs to no known server, the sender is taken to
+        announce itself, as the assignment asks."""
         topic_messages = [
             message
             for message in self.publications
@@ -326,7 +345,7 @@ class Facts(ClientFacts):
 
     def coordinator(self, at: float = NEVER) -> str:
         """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
-        Whom the others ask counts for more than what was announced."""
+        Which server the others ask for the time counts for more than what was announced."""
         last_announcement = [claim for claim in self.announcements if claim.message.time < at][-1:]
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         since = max([last_restart_time, *(claim.message.time for claim in last_announcement)])
@@ -348,8 +367,9 @@ class Facts(ClientFacts):
         return ""
 
     def is_coordinated(self, at: float = NEVER) -> bool:
-        """Whether a coordinator was at work. An announcement alone may have reached nobody, and a server that has
-        announced itself may have missed that it was overruled."""
+        """Whether the coordinator was at work: it has exchanged the time since the last restart, and since the last
+        claim of a rival. An announcement alone is not enough. It may have reached nobody, or its sender may have missed
+        a later one."""
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
         competing_claim_times = [
@@ -367,7 +387,8 @@ class Facts(ClientFacts):
         return self_announcements if len(self_announcements) > 1 else {}
 
     def killed_coordinator(self, outage: Outage) -> bool:
-        """Whether the check killed a server that the others took for the coordinator."""
+        """Whether the check killed a server that the others took for the coordinator. If several servers claimed that
+        role, the killed one counts only if it was at work."""
         was_contested = self.competing_claims(outage.since) or (
             self.competing_claims(NEVER) and not self.successor(outage)
         )
@@ -381,7 +402,7 @@ class Facts(ClientFacts):
         claims = [claim for claim in self.announcements if claim in outage_claims] or outage_claims
         if claims and claims[-1].server in survivors:
             return next(claim for claim in claims if claim.server == claims[-1].server)
-        # Servers that exchanged the time before the death show nothing by going on with it.
+        # Without such a claim, look at who is asked for the time. Only a new pair of servers shows a change.
         earlier_routes = {
             (message.sender, message.receiver)
             for message in self.time_exchanges(0.0, outage.since)[-4 * len(self.servers) :]
@@ -395,7 +416,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def kill_outages(self) -> list[Outage]:
-        """The outages after which the server was started again, or is still to be."""
+        """The outages that began with the action "kill". This leaves out the server that is stopped only to test the
+        reference's list."""
         kill_times = {action.time for action in self.record.actions if action.kind == "kill"}
         return [outage for outage in self.outages if outage.since in kill_times]
 

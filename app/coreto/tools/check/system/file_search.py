@@ -1,7 +1,7 @@
 """Searches the files of a group's server for what the check and the clients have sent, whatever the files' format.
 
 A file that contains a request's mark has stored that request. No file is parsed: its bytes are searched, also after
-undoing gzip, UTF-16, Base64 and hexadecimal digits.
+undoing gzip, UTF-16, Base64 and hexadecimal digits. A *scan* is one such search of a server's files.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ TOOLCHAIN_FILES = re.compile(
     r"/(node_modules|__pycache__|\.git|\.npm|\.cache|\.m2|\.gradle|\.dotnet|hsperfdata_\w+|site-packages|go-build\w*)(/|$)"
     r"|^/(proc|sys|dev|run|etc|usr/lib|usr/local/lib)/|\.(pyc|class|jar|so|dll|node)$"
 )
-"""What interpreters and package managers write."""
+"""Matches the paths that hold no data of the program: those of the system, of interpreters and of package managers."""
 
 _GZIP_MAGIC = b"\x1f\x8b"
 _COMPRESSED_MAGICS = (
@@ -104,7 +104,8 @@ def _decodings(raw: bytes) -> list[bytes]:
     """Return the bytes, and what they contain as UTF-16, gzip, Base64 or hexadecimal digits."""
     if raw.startswith(_GZIP_MAGIC):
         raw = _gunzipped(raw)
-    if len(_MARK.findall(raw)) > 1:  # one may be chance, in Base64
+    # With several marks in plain text, nothing needs decoding. A single one may be a coincidence within Base64.
+    if len(_MARK.findall(raw)) > 1:
         return [raw]
     decodings = [raw, raw.replace(b"\0", b"")]
     decodings += [base64.b64decode(run + b"A" * (-len(run) % 4)) for run in _BASE_64.findall(raw[: 1 << 20])]

@@ -1,7 +1,8 @@
-"""Facts about something that a server repeats: how many requests and seconds lie between two of them.
+"""Measures the intervals between messages that a server repeats, in seconds and in requests of clients.
 
 The assignment asks for a heartbeat, or a request for the time, once every so many client messages. Some groups use a
-timer instead. To tell the two apart, the check sends quickly for a while, and then is quiet:
+timer instead. To tell the two apart, the check sends quickly for a while, and then is quiet while only the slow bots
+send. An interval from each of these two phases looks like this:
 
     counter:  10 requests in 1 s,  10 requests in 9 s
     timer:    50 requests in 5 s,   6 requests in 5 s
@@ -18,7 +19,7 @@ from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.system.facts import Facts
 
 REGULAR_SHARE = 0.6
-"""Share of the intervals that must be alike, before their length counts as the program's own number."""
+"""The share of the intervals that must have about the same number of requests, for that number to count as usual."""
 TIMER_JITTER = 0.2
 TIMER_SHARE = 0.8
 """A timer keeps its period to within `TIMER_JITTER` of it, in `TIMER_SHARE` of its intervals."""
@@ -30,7 +31,7 @@ class Interval(NamedTuple):
     seconds: float
     requests: int
     publications: int
-    """Some groups count only these. In a system without any, all requests."""
+    """The requests to publish among them; some groups count only these. If nobody publishes, this equals `requests`."""
     is_quiet: bool
     """Whether the check sent nothing meanwhile."""
 
@@ -58,7 +59,8 @@ def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: t
 
 
 def regular_intervals(intervals: Sequence[Interval]) -> list[Interval]:
-    """Return the intervals with the usual number of requests, if there is such a number. A thread may send late."""
+    """Return the intervals with the usual number of requests, or none if there is no such number. One request more or
+    less is allowed, because a thread may send late."""
     counts = [interval.requests for interval in intervals if interval.requests]
     usual_intervals = [
         interval for interval in intervals if interval.requests and abs(interval.requests - median(counts)) <= 1
@@ -67,8 +69,11 @@ def regular_intervals(intervals: Sequence[Interval]) -> list[Interval]:
 
 
 def timer_seconds(intervals: Sequence[Interval]) -> float | None:
-    """Return the period, if it stayed the same while the pace of the requests changed by a factor of two or more.
-    It must also hold while the check is quiet: at the check's steady pace, a counter has a period too."""
+    """Return the period of the server's timer, or None if the server does not go by a timer.
+
+    The intervals must keep their length while the number of requests in them changes by more than a factor of two. They
+    must also keep it while the check is quiet: at the check's steady pace, a counter has a period too.
+    """
     period = median([interval.seconds for interval in intervals] or [0.0])
     steady_intervals = [interval for interval in intervals if abs(interval.seconds - period) < TIMER_JITTER * period]
     request_counts = [interval.requests for interval in steady_intervals]

@@ -1,7 +1,9 @@
-"""Makes new requests from a recorded one, in the group's own format.
+"""Makes the check's own requests from a recorded request of a bot, whatever the group's format is.
 
 Only the values of fields are replaced, so whatever the group's decoder needs stays as it was. Everything by which a
 server could take the copy for a repetition changes: the text, random identifiers, timestamps and the logical clock.
+
+The new text is a mark, such as `qz0042`. The check later finds it again in publications, logs and files.
 """
 
 from __future__ import annotations
@@ -29,12 +31,12 @@ def mark(number: int) -> str:
 
 
 def marked_text(number: int, model: str) -> str:
-    """Return a mark, padded with `x` to the length of the text `model`."""
+    """Return a mark, padded with `x` to the length of the bot's own text `model`."""
     return mark(number).ljust(min(len(model), TEXT_LETTERS_MAX), "x")
 
 
 def marked_name(number: int, model: str) -> str:
-    """Return a mark with the leading signs of `model`: a server may demand one in front of a name, such as `#`."""
+    """Return a mark with the leading punctuation of the name `model`: a server may demand `#` in front of a channel."""
     signs = _SIGNS.match(model)
     return (signs[0] if signs else "") + mark(number)
 
@@ -42,8 +44,8 @@ def marked_name(number: int, model: str) -> str:
 def repeated_request(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
     """Return the frames of a request as its sender might send it again at `now`.
 
-    `changes` has new values by the paths of their fields, and `number` makes the identifiers unique. A field that the
-    format cannot change stays as it is.
+    Identifiers and timestamps are renewed here; `number` makes the identifiers unique. `changes` has further new
+    values, such as the text and the clock, by the paths of their fields. A field that the format cannot change stays.
     """
     fresh_values: dict[Path, object] = {}
     for path, value in request.content.fields.items():
@@ -56,7 +58,8 @@ def repeated_request(request: Message, number: int, now: float, changes: Mapping
     frames = list(request.wire.frames)
     parts = request.wire.parts
     for path, value in (fresh_values | dict(changes)).items():
-        # A path such as ("#0", "user") names a field in a frame before the last.
+        # A path such as ("#0", "user") names a field in a frame before the last. `parts` are the last frames, decoded,
+        # so one negative index fits both lists.
         is_leading = bool(path) and path[0].startswith("#") and len(parts) > 1
         frame_index = int(path[0][1:]) - len(parts) if is_leading else -1
         path_in_frame = path[1:] if is_leading else path
@@ -66,9 +69,11 @@ def repeated_request(request: Message, number: int, now: float, changes: Mapping
 
 
 def _with_field_replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
+    """Return a frame with one value replaced. `part` is that frame, decoded."""
     if part.codec is None:
         return frame
-    if isinstance(part.value, str) and fields_of(part) != part.value:  # a string with fields, or with a number
+    # The frame may encode one string that has fields of its own, or a number. The value is then replaced in that text.
+    if isinstance(part.value, str) and fields_of(part) != part.value:
         text = str(part.codec.decode(frame)).encode()
         new_text = FORMATS["text"].replace(text, path, value).decode() if path else str(value)
         return part.codec.replace(frame, (), new_text)
@@ -76,12 +81,14 @@ def _with_field_replaced(frame: bytes, part: Payload, path: Path, value: object)
 
 
 def _fresh_identifier(old: str, number: int) -> str:
-    """Change the first eight digits, which hold neither the version nor the variant of a UUID."""
+    """Return a new identifier of the same form. Only the first eight digits change, so a UUID keeps its version and
+    variant, and stays valid."""
     return hashlib.sha256(f"{old}{number}".encode()).hexdigest()[:8] + old[8:]
 
 
 def later_time(value: object, sent_at: float, seconds: float) -> object:
-    """Return a timestamp for a later time, written in the same way; None if that way is not known."""
+    """Return the timestamp `value` plus `seconds`, written in the same way; None if that way is not known. `sent_at`,
+    the time of its message, shows the unit of a number, such as milliseconds."""
     if isinstance(value, str) and (iso_match := _ISO.match(value)):
         with suppress(ValueError, OverflowError):
             moment = datetime.fromisoformat(iso_match[0]) + timedelta(seconds=seconds)

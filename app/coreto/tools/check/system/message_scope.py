@@ -1,6 +1,7 @@
 """Sorts the recorded messages for the rules about every message: its format, its timestamp and its logical clock.
 
-A message counts once, as its author sent it. The check's own requests do not count; the replies to them do.
+A message counts once, as its author sent it, and not again when a broker or a proxy passes it on. The requests of the
+check itself (`VISITOR`) do not count; the replies to them do.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ class MessageScope(NamedTuple):
     """All messages of a group's programs, by what the assignment says about them."""
 
     demanded: list[Message]
-    """The demand clearly covers these, so one that breaks it is `wrong`."""
+    """The assignment's demand clearly covers these, so one that breaks it is `wrong`."""
     ambiguous: list[Message]
     """The assignment can be read in two ways for these, so one that breaks the demand only `differs`. Examples are
     replication, whose format is free, what a broker writes itself, and messages that the assignment does not name."""
@@ -30,6 +31,7 @@ def relays_of(facts: Facts) -> set[str]:
 
 
 def scope_of(facts: Facts, demanded: list[Message]) -> MessageScope:
+    """Sort all messages. The rule gives the `demanded` ones; each other message is a signal or ambiguous."""
     demanded_numbers = {message.number for message in demanded}
     relays = relays_of(facts)
     scope = MessageScope(demanded, ambiguous=[], signals=[])

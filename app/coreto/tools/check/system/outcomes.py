@@ -1,8 +1,9 @@
 """Finds out which of a group's replies mean success, although the group chose its own words for that.
 
 A reply's *status* is the word or code in it, such as `OK`, `feito` or `200`. A status means success if a request that
-got it took effect, for example if its message was published. Any other status is judged by contrast with the rest, and
-may be marked as a guess.
+got it took effect, for example if its message was published. Otherwise a known word such as `erro` decides. Any other
+status is judged by comparing it with the statuses that similar requests got, and may be marked as a guess. Each status
+becomes a row of the reading.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from coreto.tools.check.system.traffic import MARK
 NO_STATUS = "-"
 """The name of the status of a reply that has none."""
 _STATUS = re.compile(r"(?:[^\W\d]|[.-]){1,30}|\d{1,3}")
-"""A word or a code. A word with digits is a name or an identifier."""
+"""Matches a possible status: a word, or a code of up to 3 digits. A word with digits is a name or an identifier."""
 
 
 class ReplyStatus(NamedTuple):
@@ -42,8 +43,11 @@ class ReplyRow(NamedTuple):
 
 
 def read_reply(request: Message, reply: Message, meaning: Meaning) -> ReplyStatus:
-    """Return the status of a reply. Without a known field, that is what the reply has beyond its request, its sender,
-    its list and the time."""
+    """Return the status of a reply, without the words that change from request to request.
+
+    `canal geral criado` and `canal praia criado` must be one status. So the words of the request, the names of servers,
+    and the names in a list are left out; these are the `known_words`.
+    """
     known_words = {*request.content.tokens, *meaning.server_names()}
     if meaning.act(request.wire) in ("list", "users"):
         known_words |= meaning.listed(reply.wire)
@@ -58,7 +62,8 @@ def read_reply(request: Message, reply: Message, meaning: Meaning) -> ReplyStatu
 
 
 def _unnamed_status(leaves: Sequence[Leaf]) -> ReplyStatus:
-    """Return the status of a reply that has no field for it: a word for success, or else all its words and flags."""
+    """Return the status of a reply that has no field such as `status`: a word for success if it has one, and else all
+    its words and true flags together."""
     status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
     if successes := [word for word in status_words if says("success", word)]:
         return ReplyStatus(successes[0], True)
@@ -72,7 +77,8 @@ def reply_rows(
     """Return what each status means. `cases` has the purpose of each request, the status of its reply, and whether the
     request took effect."""
     counts = Counter((reply, took_effect) for _purpose, reply, took_effect in cases)
-    # A request that got an error for a timeout may take effect later, so one such case does not make `erro` a success.
+    # A request that was answered with an error after a timeout may still take effect later. So a word such as `erro`
+    # counts as a success only if at least half of its requests took effect.
     effective_statuses = {
         reply.name
         for (reply, took_effect), count in counts.items()
@@ -99,9 +105,9 @@ def _row_by_contrast(
 ) -> ReplyRow:
     """Judge a status that is unknown, and was never seen to take effect.
 
-    It is guessed to be a refusal if requests of the same purpose also get a status that means success. Otherwise it is
-    taken for success; that is a guess if they also get another unknown status, or if the system has one word for
-    success across several purposes.
+    - If requests of the same purpose also get a status that means success, this one is guessed to be a refusal.
+    - Otherwise it is taken for success. That is only a guess if these requests also get another unknown status, or if
+      the system uses one word for success across several purposes, and would probably have used it here too.
     """
     other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
     if any(other.name in effective_statuses or other.says_success for other in other_replies):

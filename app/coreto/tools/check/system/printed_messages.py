@@ -1,8 +1,11 @@
-"""Tells from the containers' logs which messages a group's program has printed.
+"""Finds out from the containers' logs which messages a group's program has printed, for the rules in `screens`.
 
-A message that is not in the log may still be in the program's buffer. Buffered output comes out in order, so a later
-line proves that nothing earlier is waiting. What a program had in its buffer when the check killed it is not held
-against it.
+Programs print a message in any form, so the log is searched for something that no form changes: a mark, a name, or the
+number of the logical clock.
+
+A message that is not in the log may still be in the program's output buffer. Buffered output comes out in order, so a
+later line proves that nothing earlier is waiting. What a program had in its buffer when the check killed it does not
+count as missing.
 """
 
 from __future__ import annotations
@@ -20,17 +23,18 @@ from coreto.tools.check.system.traffic import MARK, marks_in
 from coreto.tools.compose.logs import LEFT_OUT
 
 PRINT_SECONDS = 25.0
-"""Time for a line to come out. A bot may read its subscriptions only between two cycles."""
+"""Maximum seconds until a message is printed. A bot may read its subscriptions only between two cycles."""
 LAG_SECONDS = 3.0
 """A line about a message comes out within this time, unless it waits in a buffer."""
 CASES_MAX = 200
+"""Maximum messages of one kind that are looked for in a log."""
 ENTRY_LETTERS = 120
 """A printed list takes at most so many letters for each of its names."""
 
 _PLAIN = re.compile(r"[A-Za-z0-9 _-]+")
-"""No way of printing a text changes these letters."""
+"""Matches the characters that no way of printing a text changes. An accent or a quote may be escaped."""
 _WHOLE_NUMBER = re.compile(r"(?<!\d)(?<!\d[.:])(\d+)(?:\.0)?(?!\d|[.:]\d)")
-"""No part of a time of day, or of a decimal fraction."""
+"""Matches a whole number that is not a part of a time of day, or of a decimal fraction."""
 
 
 class Printout(NamedTuple):
@@ -39,7 +43,7 @@ class Printout(NamedTuple):
     name: str
     in_log: list[Message]
     missing: list[Message]
-    """Those that have had their time, and are not in its log."""
+    """Those that are not in its log, although they would have come out by now."""
     waiting: list[Message]
     """Those that are not in its log, and may still come out."""
 
@@ -50,7 +54,11 @@ def has_complete_log(facts: Facts, name: str) -> bool:
 
 
 def printed_publications(facts: Facts, name: str) -> Printout:
-    """Judge the check's messages that reached a bot. It may leave out its own user's, which these can seem to be."""
+    """Sort the check's messages that reached the bot `name` by whether it has printed them.
+
+    A bot need not print its own user's messages. The check's copy of a bot's request has that bot's user, so such a
+    message never counts as missing.
+    """
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
     deliveries = _deliveries_by_call(facts, name).items()
     user = facts.user_of(name)
@@ -84,7 +92,8 @@ def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
 
 
 def printed_exchanges(facts: Facts) -> Iterator[Printout]:
-    """Judge each kind of request that a bot sent or a server received, and the lists that it got or gave in reply."""
+    """Yield a `Printout` for the logins, the new channels and the messages that each bot sent or each server received,
+    and one for the lists of channels that it got or gave in reply."""
     calls_by_program = {
         bot: [ServedCall(call, call.request, call.reply) for call in calls if call.reply]
         for bot, calls in facts.bots.items()
@@ -115,8 +124,8 @@ def handled_by(facts: Facts, name: str) -> list[Message]:
 
 
 def printed_clock_values(facts: Facts) -> Iterator[Printout]:
-    """Judge each kind of message that a bot or a server sent or received, by its logical clock. Every message has
-    another value, and a number looks the same however it is printed."""
+    """Yield a `Printout` for each kind of message that a bot or a server sent or received. A message counts as printed
+    if its clock value is in the log: every message has another value, and a number looks the same in any form."""
     for name in (*facts.bots, *facts.servers):
         if not has_complete_log(facts, name):
             continue
@@ -141,8 +150,10 @@ def printed_clock_values(facts: Facts) -> Iterator[Printout]:
 def _channel_lists(facts: Facts, name: str, served_calls: list[ServedCall]) -> dict[Message, frozenset[str]]:
     """Return the replies with a list of channels, each with the names to look for in the log.
 
-    Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
-    channels may make a list too long to be printed, so a list that was printed before they came is enough."""
+    A channel's name alone proves nothing, because other lines have it too. So lists with the check's marked channels
+    are preferred: those names hardly stand next to all others except in a printed list. But the check's channels may
+    make a list too long to be printed. So if a list without them was printed, only that one is returned.
+    """
     lists = {
         served_call.reply: _search_texts(facts.listed_names(served_call.call))
         for served_call in served_calls

@@ -3,10 +3,11 @@
 Groups choose their own names and formats, so the meaning is inferred. The table is shown in the report, and a person
 can correct any row with a line in the table `[tap]` of `check.toml`. Examples of rows:
 
-    kinds/entrar     login      shown      a kind of message, and its purpose
-    replies/feito    success    guessed    a status in replies
-    lamport/         data.clk   shown      the field of the logical clock
-    roles/srv-1      server     shown      the role of a container
+    key                    meaning    basis
+    kinds/client/entrar    login      shown      a kind of message from clients, and its purpose
+    replies/feito          success    guessed    a status in replies
+    lamport/               data.clk   shown      the field of the logical clock
+    roles/srv-1            server     shown      the role of a container
 
 A meaning is "shown" if the traffic confirms it, and "guessed" if it rests only on a name or on elimination.
 """
@@ -27,9 +28,9 @@ from coreto.tools.check.system.facts import Facts
 from coreto.tools.compose.plan import VISITOR
 
 REPEATS_MIN = 3
-"""What a server sends to one receiver this often, without a fault, is periodic, and no part of its start."""
+"""A message that a server sends this often to one receiver, without any fault, is periodic, and not part of a start."""
 START_SECONDS = 10.0
-"""What a server sends this soon after a start, or after the start of another, belongs to that start."""
+"""A message that a server sends this soon after it or another server has started belongs to that start."""
 SERVICES = {
     "login": "login",
     "users": "users",
@@ -43,7 +44,7 @@ SERVICES = {
     "time": "clock",
     "election": "election",
 }
-"""The name of each purpose in the edition with fixed names."""
+"""For each purpose, the name of its service in an edition that fixes these names, as that of 2025 does."""
 CHOICES = {
     "client": ("login", "users", "list", "create", "publish", "direct", ""),
     "reference": ("rank", "servers", "heartbeat", "time", "election", "copy", ""),
@@ -51,7 +52,8 @@ CHOICES = {
     "topic": ("announcement", "election", "time", "heartbeat", "servers", "copy", ""),
     "post": ("copy", "election", "time", "heartbeat", ""),
 }
-"""The purposes that a message can have, by its lane: from a client, to the reference, between servers, and so on."""
+"""The purposes that a person may choose for a message, by where it goes: from a client, to the reference, between
+servers, to the topic of elections, or to another topic. An empty string is "something else"."""
 
 Basis = Literal["shown", "guessed", "unknown", "group", "teacher"]
 """Where a row's meaning comes from: the traffic has shown it, it is a guess, or the group or the teacher gave it."""
@@ -61,11 +63,12 @@ class MeaningRow(NamedTuple):
     """A kind of message, a status of replies, the field of the logical clock, or the role of a container."""
 
     key: str
-    """The key of `[tap]` that corrects the row, a slash, and the row's name there."""
+    """Such as `replies/feito`: the setting of `[tap]` that corrects the row, a slash, and the row's name there."""
     meaning: str
     basis: Basis
     messages: Sequence[Message]
     choices: tuple[str, ...]
+    """The meanings that a person may give the row."""
 
 
 def reading_of(facts: Facts) -> list[MeaningRow]:
@@ -74,6 +77,7 @@ def reading_of(facts: Facts) -> list[MeaningRow]:
 
 def unmatched_corrections(facts: Facts, reading: Sequence[MeaningRow]) -> tuple[str, ...]:
     """Return the keys of corrections for which there is no row, or whose meaning their row cannot have."""
+    # A correction may also name a kind without its destination, or a container by its address.
     choices = {f"kinds/{facts.meaning.kind(row.messages[0].wire)}": get_args(Act) for row in reading if row.messages}
     choices |= {f"roles/{host.address}": get_args(Role) for host in facts.hosts.values()}
     choices |= {row.key: row.choices for row in reading}
@@ -184,7 +188,7 @@ def _role_rows(facts: Facts) -> Iterator[MeaningRow]:
         yield MeaningRow(f"roles/{name}", host.role, basis, (), get_args(Role))
 
 
-# The behaviour that confirms what the name of a request suggests.
+# Each function below looks for the behaviour that confirms a guessed purpose (see `_CONFIRMATIONS`).
 
 
 def _has_user(facts: Facts, messages: Sequence[Message]) -> bool:
@@ -200,7 +204,8 @@ def _has_channel_and_text(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _follows_a_list(facts: Facts, messages: Sequence[Message]) -> bool:
-    """The assignment's bot creates a channel when it has found too few in the list."""
+    """Whether each of these requests follows a request for the list. The assignment's bot creates a channel when it has
+    found too few in the list."""
     pairs = (pair for calls in facts.bots.values() for pair in pairwise(calls))
     return set(messages) <= {call.request for before, call in pairs if before.purpose == "list"}
 
@@ -223,7 +228,7 @@ def _is_heartbeat(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
-    """Whether a server repeats it while nothing is broken."""
+    """Whether a server repeats these messages while nothing is broken."""
     for since, until in facts.fault_free_spans:
         counts = Counter((message.author, message.receiver) for message in messages if since < message.time < until)
         if any(count >= REPEATS_MIN for count in counts.values()):
@@ -232,7 +237,7 @@ def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
-    """Whether it is sent when a server has died or started, or is followed by an announcement."""
+    """Whether most of these messages were sent just after a server died or started, or just before an announcement."""
     start_times = [requests[0].time for requests in facts.requests_to_reference.values() if requests]
     spans = [(outage.since, outage.until + START_SECONDS) for outage in facts.kill_outages]
     spans += [(time, time + START_SECONDS) for time in start_times]
@@ -242,7 +247,8 @@ def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
-    """A publication may as well be the election's result, unless another kind announces that."""
+    """Whether these messages behave like calls to an election. A publication may as well be the election's result, so
+    it counts only if another kind of message announces that."""
     may_announce = facts.meaning.lane(messages[0].wire) == "topic" and not facts.announcements
     return not may_announce and _follows_a_change(facts, messages)
 
@@ -273,4 +279,4 @@ _CONFIRMATIONS: dict[tuple[str, str], Callable[[Facts, Sequence[Message]], bool]
     ("announcement", "named"): _announces,
     ("copy", "named"): _carries_marks,
 }
-"""By the purpose, and the reason for which `Meaning` assumed it."""
+"""The test that confirms a purpose, by that purpose and the reason for which it was assumed (see `_basis`)."""

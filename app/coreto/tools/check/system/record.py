@@ -1,7 +1,10 @@
 """Everything that happened in the check of a group's system, so that it can be judged again without containers.
 
 A `Record` is the plain data that is saved: captured bytes, log lines, starts and exits, the check's actions, and its
-searches of the servers' files.
+searches of the servers' files. Where a field was renamed, `name=` keeps its stored key.
+
+A `Recording` passes each input to a tap, which decodes the traffic. During a run it also appends the input to the
+record. `Recording.replay` later passes the saved inputs to a new tap, for example with new corrections.
 """
 
 from __future__ import annotations
@@ -32,6 +35,8 @@ LINES_MAX = 100_000
 RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
 
 ActionKind = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
+"""What the check does to a system: it subscribes to all topics (listen); kills or restarts a container; cuts one off
+from the others, and ends that (heal); stops servers; or changes the time in the coordinator's replies (shift)."""
 
 
 class TapInput(msgspec.Struct, frozen=True, array_like=True):
@@ -71,11 +76,13 @@ class StoredFile(msgspec.Struct, frozen=True):
     location: str = msgspec.field(name="place")
     """Equal for two servers if, and only if, they have the same file."""
     digest: int
+    """The CRC-32 of its content."""
     found_texts: frozenset[str] = msgspec.field(default=frozenset(), name="holds")
     """The marks, names and texts that were found in it."""
     is_opaque: bool = False
     """Whether it is compressed or encrypted, so that it may hold more."""
     is_mounted: bool = True
+    """Whether it is in a volume or a mounted folder, and so outlasts its container."""
     is_torn: bool = False
     """Whether it is empty, or JSON that ends in the middle, as when a program is killed while it writes."""
 
@@ -100,6 +107,7 @@ class SystemAction(msgspec.Struct, frozen=True):
     kind: ActionKind = msgspec.field(name="what")
     time: float
     name: str = ""
+    """The container. A "stop" without a name stops all servers."""
 
 
 class Record(msgspec.Struct, kw_only=True):
@@ -114,7 +122,7 @@ class Record(msgspec.Struct, kw_only=True):
     protos: dict[str, bytes] = {}
     """The project's `.proto` files, by their paths."""
     corrections: Corrections = msgspec.field(default_factory=Corrections)
-    """The group's own."""
+    """The group's own corrections of the reading, from its `check.toml`."""
     teacher_corrections: Corrections = msgspec.field(default_factory=Corrections, name="teacher")
     """The teacher's corrections at the time of the run."""
     entries: list[TapInput] = []
@@ -147,6 +155,7 @@ class Recording:
         self._sink = sink
         self._bytes = 0
         self.log_line_count = 0
+        # `read_protos` reads from the disk. Each file gets a folder of its own, because two may have the same name.
         with tempfile.TemporaryDirectory(prefix="coreto-protos-") as folder:
             for index, (file, text) in enumerate(record.protos.items()):
                 (Path(folder) / str(index)).mkdir()
@@ -161,6 +170,7 @@ class Recording:
 
     @classmethod
     def replay(cls, record: Record, sink: Sink | None = None) -> Recording:
+        """Return the recording of a saved record, as it was at the end of the run."""
         recording = cls(record, sink)
         for entry in record.entries:
             recording._play(entry)
@@ -168,14 +178,14 @@ class Recording:
         return recording
 
     def call_cache(self, inference: int) -> dict[int, object]:
-        """Return the cache in which `ClientFacts` keeps the requests that it has interpreted. It is emptied whenever
-        the tap has inferred the meaning of messages anew, which `inference` counts."""
+        """Return the cache in which `ClientFacts` keeps the requests that it has interpreted. `inference` counts how
+        often the tap has inferred the meaning of the messages; when that changes, the cache is emptied."""
         if self._cached_inference != inference:
             self._cached_inference = inference
             self._cached_calls = {}
         return self._cached_calls
 
-    # What `coreto.tools.compose` calls.
+    # `tools.compose` calls these while the project runs. `TapInput` explains their arguments.
 
     def feed(self, data: bytes, source: int = 0) -> None:
         self._bytes += len(data)

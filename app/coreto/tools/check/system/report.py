@@ -1,7 +1,8 @@
 """Judges the record of a group's system, and returns the report as plain data in the reader's language.
 
 The group and the teacher may correct the reading, also after the run; the record is then replayed with those
-corrections.
+corrections. The rules return `Conclusion`s, which refer to captured messages. This module turns them into verdicts that
+can be saved and shown, and `reports` writes those. Where a field was renamed, `name=` keeps its key in the JSON.
 """
 
 from __future__ import annotations
@@ -26,11 +27,12 @@ from coreto.tools.check.system.record import Record, Recording
 from coreto.tools.check.system.stops import UnplannedStop, stops_in
 from coreto.wire.names import printable
 
+# Limits that keep a report small.
 CONTENT_MAX = 300
 BYTES_SHOWN = 48
 LINE_MAX = 300
 LINES_MAX = 20
-FINDINGS_SHOWN = 3
+FINDINGS_SHOWN = 3  # with one verdict
 ALL_FINDINGS_SHOWN = 30
 ROWS_MAX = 120
 
@@ -55,7 +57,7 @@ class EvidenceMessage(msgspec.Struct, frozen=True):
     content: str
     hex: str
     message: str
-    """Its identifier in the replay."""
+    """Its identifier in the replay, the journal of the run."""
 
 
 class ReadingRow(msgspec.Struct, frozen=True):
@@ -86,10 +88,12 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     roles: dict[str, str] = {}
     """The inferred role of each container."""
     events: tuple[tuple[float, str], ...] = ()
+    """The check's faults and the containers' exits, each as a time and a sentence."""
     remarks: tuple[str, ...] = ()
     fault_costs: tuple[str, ...] = msgspec.field(default=(), name="beyond")
-    """What the faults cost. It is in no grade."""
+    """Sentences about what the faults cost, such as unanswered requests. They do not affect the grade."""
     messages: int = 0
+    """The number of messages that were judged."""
     seconds: float = 0.0
     build_seconds: float = 0.0
     stops: tuple[UnplannedStop, ...] = ()
@@ -99,7 +103,7 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     unmatched: tuple[str, ...] = ()
     """The keys of the corrections that fit no row."""
     findings: tuple[str, ...] = ()
-    """What the tap found, other than the effects of the check."""
+    """What the tap found, except what the check itself has caused."""
     pictures: dict[str, str] = {}
     """The SVG of a verdict's moment, by its rule. The pages have them, and the JSON does not."""
 
@@ -118,16 +122,17 @@ def judge(
     group: Corrections = NO_CORRECTIONS,
     teacher: Corrections = NO_CORRECTIONS,
 ) -> SystemReport:
-    """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay.
+    """Return the verdicts for an edition; by default, for the one that was recorded.
 
-    `group` has the corrections that the group has made since the run, and `teacher` all of the teacher's.
+    `sink` gets the events of the run, for its journal. `group` has the corrections that the group has made since the
+    run, and `teacher` all of the teacher's.
     """
     edition = edition or record.edition
     report = SystemReport(
         edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
     )
     if record.error_text:
-        Recording.replay(record, sink)
+        Recording.replay(record, sink)  # there is no verdict, but the journal is still written
         lines = tuple(printable(line, LINE_MAX) for line in record.error_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, error_text=record.error_text, error_lines=lines)
     # 1. Replay the record with all corrections.
@@ -176,8 +181,11 @@ def judge(
 
 
 def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
-    """Add the advice to run again, if a later correction may answer a question. The check chose its requests, and the
-    server to kill, by the reading that it had during the run."""
+    """Add the advice to run again to a question, if a correction that was made after the run concerns its rule.
+
+    `meanings` are those that such corrections gave. They may come too late: the check chose its requests, and the
+    server to kill, by the reading that it had during the run.
+    """
     is_affected = not meanings.isdisjoint((*rule.purposes, "server", "client", "reference"))
     if conclusion.result != "no verdict" or conclusion.rows or not is_affected:
         return conclusion

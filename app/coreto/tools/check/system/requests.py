@@ -1,7 +1,10 @@
 """Facts about the clients of a group's system: each request, the server that took it, its outcome, and its publication.
 
-A *call* is a request with its reply. A request passes the broker in several *hops*: `ClientCall` is what the client
-saw, and `ServedCall` what the server saw.
+A *call* is a request with its reply. A request passes the broker in several hops: `ClientCall` is what the client saw,
+and `ServedCall` what the server saw. A *post* is the publication of a chat message on its channel.
+
+The check sends requests too, from the container `VISITOR`. Each has a mark in place of its text or name, so
+`call.mark` tells the check's calls from those of the bots.
 """
 
 from __future__ import annotations
@@ -56,7 +59,8 @@ class ClientCall:
 
     @property
     def may_be_refused(self) -> bool:
-        """Whether the check made up its name, and the reply has no status that would show a refusal."""
+        """Whether a server may have refused this request of the check without showing it: the name or text is one that
+        the check made up, and the reply has no status."""
         return bool(self.mark) and self.status is not None and self.status.name == NO_STATUS
 
     @property
@@ -83,7 +87,7 @@ class ChannelCreation(NamedTuple):
 
 
 class ClientFacts(Timeline):
-    """The facts about clients."""
+    """Adds the clients' requests and their effects to `Timeline`. `Facts` builds on this class."""
 
     # Requests of clients.
 
@@ -99,7 +103,10 @@ class ClientFacts(Timeline):
 
     @cached_property
     def _calls(self) -> list[ClientCall]:
-        """The calls, as yet without their outcomes."""
+        """The calls, as yet without their outcomes: `reply_rows` derives those from the calls.
+
+        During a run, the facts are built anew every second. So a call that has its reply is kept in a cache.
+        """
         cached_calls = {} if self.ignored_rows else self._recording.call_cache(self.meaning.inferences)
         senders = {*self.clients, VISITOR}
         non_servers = {*self.hosts_with_role("reference"), *senders}
@@ -133,10 +140,12 @@ class ClientFacts(Timeline):
         stored_texts = texts_found_in(self.record.disk_scans[: len(self.servers)])
 
         def took_effect(call: ClientCall) -> bool:
-            """Only a mark shows this: two bots may send the same text, or ask for the same channel."""
+            """Whether a request was seen to take effect. For a write, only a mark shows this: two bots may send the
+            same text, or ask for the same channel."""
             if call.purpose == "list":
                 return call in list_calls and bool(self.listed_names(call))
-            if call.purpose == "login":  # a server may also keep a log of what it refuses
+            # A stored name is weak evidence, and so overrules no known status: a server may also log what it refuses.
+            if call.purpose == "login":
                 return call.mark in stored_texts and call.status is not None and call.status.says_success is None
             if call.purpose == "create":
                 return bool(call.mark) and call.mark in listed_names
@@ -147,8 +156,11 @@ class ClientFacts(Timeline):
 
     @cached_property
     def bots(self) -> dict[str, list[ClientCall]]:
-        """The requests of each client that needs no person. Nobody types in a check, so a client with a terminal is a
-        bot if it goes on by itself."""
+        """The requests of each client that needs no person, by its name.
+
+        Nobody types during a check. So a container that expects a terminal is a bot too if it publishes by itself; in
+        an edition without fixed names, also if it sends more than one request.
+        """
         calls_by_sender: dict[str, list[ClientCall]] = defaultdict(list)
         for call in self.calls:
             calls_by_sender[call.request.sender].append(call)
@@ -164,7 +176,7 @@ class ClientFacts(Timeline):
         return [call for call in self.calls if call.purpose == purpose and call.time < until]
 
     def marked_posts(self, since: float = 0.0, until: float = NEVER) -> list[ClientCall]:
-        """Return the check's own messages to channels that a server has taken."""
+        """Return the check's own requests to publish that a server has accepted."""
         return [
             call for call in self.calls_for("publish", until) if call.mark and call.time >= since and call.is_accepted
         ]
@@ -175,7 +187,8 @@ class ClientFacts(Timeline):
         served_by_server: dict[str, list[ServedCall]] = {server: [] for server in self.servers}
         calls_by_body = {call.request.body: call for call in self.calls}
         pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
-        # A broker that sends a request again, or puts frames of its own around it, passes on no message that is known.
+        # If a broker sends a request again, or adds frames of its own, the tap does not see it as a further hop. Such a
+        # request is recognised by its body.
         brokers = self.hosts_with_role("broker")
         pairs += [
             (calls_by_body[message.body], message)
@@ -205,7 +218,8 @@ class ClientFacts(Timeline):
     def request_counts_between(
         self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
     ) -> list[int]:
-        """Return how many clients' requests a server received between each two of these messages in a span."""
+        """Return how many requests of clients a server answered between each two of the messages `moments`. Messages
+        outside the time `span` are left out."""
         served_calls = [
             served_call
             for served_call in self.answered_calls(server)
@@ -241,7 +255,8 @@ class ClientFacts(Timeline):
 
     @cached_property
     def creations(self) -> list[ChannelCreation]:
-        """The channels created before the first fault. A server may change the case of a name, or its signs."""
+        """The channels that were created before the first fault, each with whether the same server listed it later.
+        Only letters and digits are compared, since a server may change a name's case or punctuation."""
         creations = []
         for server in self.servers:
             calls = [
@@ -275,7 +290,7 @@ class ClientFacts(Timeline):
 
     def longest_standstill(self, outage: Outage) -> tuple[float, ClientCall | None]:
         """Return the longest time of an outage in which no request succeeded, and the request with which it began.
-        A system that publishes is in service only while it accepts publications."""
+        If there were requests to publish, only they count: a chat that only lists its channels is not in service."""
         outage_calls = [call for call in self.calls if outage.since < call.time < outage.until]
         posts = [call for call in outage_calls if call.purpose == "publish"]
         waits = []
@@ -290,7 +305,8 @@ class ClientFacts(Timeline):
         return max(waits, key=lambda wait: wait[0], default=(0.0, None))
 
     def has_other_status(self, reply: Message) -> bool:
-        """Whether a reply has an unknown word in the field in which clients are sent the word for success."""
+        """Whether a reply may be a refusal in unknown words: in the field where other replies have the word for
+        success, it has another word."""
         successes = {name for name, row in self.reply_rows.items() if row.outcome == "success"}
         successful_replies = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
         status_paths = {
@@ -330,7 +346,8 @@ class ClientFacts(Timeline):
         return [message for message in self.publications if message.wire.topic in channels]
 
     def subscribed_since(self, server: str, topic: str = "") -> float:
-        """Return since when a server's publications on a topic are on the wire. That takes a subscriber."""
+        """Return when a subscription to a topic first reached a server. Only from then on can the capture show its
+        publications, because a PUB socket sends nothing without a subscriber."""
         subscriptions = (
             subscription
             for subscription in self.subscriptions
@@ -341,6 +358,7 @@ class ClientFacts(Timeline):
     # Logical clocks.
 
     def clock_of(self, message: Message | None) -> int | None:
+        """Return the value of a message's logical clock, or None if none was recognised."""
         if message is None or "lamport/" in self.ignored_rows:
             return None
         if message.number not in self._clocks:

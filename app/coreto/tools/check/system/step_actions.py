@@ -1,8 +1,11 @@
-"""What every step of the check of a group's system is made of: waiting, sending requests, and scanning files.
+"""What the steps of the check of a system are made of: waiting, sending requests, and scanning files. `steps` has the
+script, in a subclass of `CheckClient`.
 
 The check does not know the group's protocol, so it makes its requests by copying one of the group's own: the *model*.
-In the copy, the text or name is replaced by a mark. `self._facts` is what the capture has shown so far, and every wait
-reads it anew.
+In the copy, the text or name is replaced by a mark. Only if the edition fixes the names of services and fields (its
+demand "envelope") can the check also write a request itself.
+
+`self._facts` is what the capture has shown so far, and every wait reads it anew.
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ from coreto.tools.compose.link_faults import Overwrite
 from coreto.tools.compose.plan import VISITOR
 
 SECONDS_MAX = 205.0
-"""For all steps but the last; with that, and the start and removal of the containers, a check takes four minutes."""
+"""The time limit for the steps before the rerun. With the rest, a check then takes about four minutes."""
 BUSY_SECONDS_MAX = 600.0
 """On a busy computer, the limit grows up to this."""
 ENGINE_SECONDS = 2.0
@@ -35,7 +38,7 @@ ENGINE_SECONDS = 2.0
 BUSY_FACTOR = 4
 """The limit then grows by this multiple of the excess."""
 QUIET_SECONDS = 15.0
-"""A program that has sent nothing for this long is not about to."""
+"""A program that has sent nothing for this long is not expected to send soon."""
 REPLY_SECONDS = 4.0
 """The shortest time for which the check waits for a reply."""
 PAUSE_SECONDS = 0.08
@@ -46,12 +49,15 @@ BATCH_SIZE = 12
 CLOCK_LEAD = 30
 """The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
 REFERENCE_LEAD = 100_000
-"""The clock in its first request to the reference is further ahead, so that only the reference can pass it on."""
+"""The further lead of the check's first request to the reference. A value this high in a server's message can only have
+come from the reference."""
 TIMESTAMP_AGE_SECONDS = 5.0
-"""The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
+"""The timestamps of the check's copies are this many seconds old, so that a reply that only repeats one stands out."""
 TEXTS_MAX = 60
+"""Maximum user names, channel names and texts of the bots, each, that are searched for in the servers' files."""
 MODELS_MAX = 8
 BROKER_PORT = 5555
+"""The port that is tried for the broker if no client has been seen."""
 
 
 class RequestTarget(NamedTuple):
@@ -63,7 +69,7 @@ class RequestTarget(NamedTuple):
 
 
 class RunningSystem(Protocol):
-    """A running system."""
+    """What the steps can do with a running project. `engine_run` implements it with containers."""
 
     def now(self) -> float:
         """Return the time on the recording's clock."""
@@ -79,8 +85,8 @@ class RunningSystem(Protocol):
         """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
 
     def perform(self, kind: ActionKind, name: str, others: Sequence[str] = ()) -> bool:
-        """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited.
-        `others` may be stopped at the same time."""
+        """Kill, restart or stop the container `name`, cut it off from `others`, or heal the cut. Return False if it had
+        already exited. For "stop", the containers `others` may be stopped at the same time."""
 
     def overwrite(self, name: str, changes: Sequence[Overwrite]) -> bool:
         """Change bytes in what a container sends from now on. Return False if the engine cannot do that."""
@@ -155,7 +161,8 @@ class CheckClient:
             models = self._models()
             batch_size = BATCH_SIZE if is_quick else 3
             for _request in range(batch_size if models else 0):
-                # The servers take turns, so the same order of the models would give each server only some of them.
+                # The broker gives the requests to the servers in turn. With 2 servers and 2 models, each server would
+                # always get the same model, so one is skipped now and then.
                 self._model_index += 2 if self._sent_count % 7 == 0 else 1
                 if not self._repeat(*models[self._model_index % len(models)]):
                     break
@@ -171,8 +178,11 @@ class CheckClient:
         return next((action.name for action in self._record.actions[-1:] if action.kind in ("kill", "stop")), "")
 
     def _models(self) -> list[tuple[ClientCall, str]]:
-        """Return the requests to repeat, each with a channel: one for each client and channel, and one of another
-        client for a channel to which a bot has subscribed."""
+        """Return the calls to repeat, each with the channel to send it to.
+
+        There is one for each client and channel. If bots must print what they receive, there is also one for a channel
+        to which each bot has subscribed. If nobody publishes, the request for the list of channels is repeated.
+        """
         facts = self._facts
         calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead_server()]
         posts = [call for call in calls if call.purpose == "publish"]
@@ -188,6 +198,8 @@ class CheckClient:
         return [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
     def _models_for_subscribers(self, posts: list[ClientCall]) -> Iterator[tuple[ClientCall, str]]:
+        """For each bot, yield a call and a channel to which the bot has subscribed. The call is another client's if
+        possible, because a bot need not print its own messages."""
         for bot in self._facts.bots:
             topics = (
                 subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot
@@ -225,6 +237,7 @@ class CheckClient:
         )
         is_req = wire.sender_socket == "REQ"
         target = RequestTarget(model.receiver, wire.port, "REQ" if is_req else "DEALER")
+        # A REQ socket adds the frames of the envelope itself.
         return self._system.send_request(
             target, frames[len(wire.envelope) :] if is_req else frames, self._reply_timeout()
         )
@@ -235,7 +248,8 @@ class CheckClient:
         return min(max(REPLY_SECONDS, 3 * max(latencies, default=0.0)), QUIET_SECONDS)
 
     def _next_clock(self) -> int:
-        """Return a logical clock value that is `CLOCK_LEAD` ahead of the recent messages, the reference's aside."""
+        """Return a logical clock value that is `CLOCK_LEAD` ahead of the recent messages. Messages to and from the
+        reference are left out: they may have the far higher `REFERENCE_LEAD`."""
         facts = self._facts
         recent_messages = [
             message for message in facts.messages[-20:] if facts.reference not in (message.sender, message.receiver)
@@ -253,8 +267,11 @@ class CheckClient:
         return RequestTarget(backend.host, BROKER_PORT) if backend and backend.port != BROKER_PORT else None
 
     def _ask_by_name(self, target: RequestTarget, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
-        """Send a request with the names of the assignment. Format, timestamp and the key of the clock are those that
-        the same program gets from the group's own. An empty field gets a mark."""
+        """Send a request with the assignment's names for service and fields; return whether a reply came.
+
+        The format, the timestamp and the place of the clock are copied from one of the group's own requests. An empty
+        field gets a mark. `lead` is added to the clock value.
+        """
         self._sent_count += 1
         facts = self._facts
         model = self._best_model(target.host)
@@ -273,7 +290,8 @@ class CheckClient:
         return self._system.send_request(target, [body], QUIET_SECONDS)
 
     def _best_model(self, host: str) -> Message | None:
-        """Return one of the group's requests to imitate. A broken bot may have been the first to send one."""
+        """Return one of the group's requests to imitate when writing to `host`. The first is not always a good one: a
+        broken bot may have sent it."""
         facts = self._facts
         refused_requests = {call.request for call in facts.calls if not call.is_accepted}
         group_requests = [
@@ -297,7 +315,10 @@ class CheckClient:
         )
 
     def _ask_for_server_list(self, lead: int = 0) -> None:
-        """Repeat a survivor's request for the list: one in the name of a dead server could keep it listed."""
+        """Ask the reference for its list of servers, until a list has shown that it removes a dead one.
+
+        A request that names the dead server is not repeated: the reference could take it for a sign of life.
+        """
         facts = self._facts
         current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
         if (
@@ -314,7 +335,8 @@ class CheckClient:
         if requests and "envelope" in self._demands and requests[0].value_of("service"):
             self._ask_by_name(RequestTarget(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
-        # A heartbeat that is answered with the list is left to the servers.
+        # Only a real request for the list is repeated. Some references answer a heartbeat with the list, but the check
+        # must not send heartbeats in a server's place.
         list_requests = [
             request
             for request, _reply in facts.server_listings
@@ -325,7 +347,8 @@ class CheckClient:
             self._send(list_requests[-1], {})
 
     def _guess_list_request(self, server: str) -> None:
-        """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
+        """Try to find the request for the reference's list, if no server ever sends it. Repeat a server's last request,
+        usually a heartbeat, with each likely word as its kind, and stop if one gets no reply."""
         facts = self._facts
         answered_requests = [
             message for message in facts.requests_to_reference[server] if message.number in facts.replies
@@ -366,6 +389,8 @@ class CheckClient:
             )
 
     def _scan_disks_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
+        """Scan these servers' files now, and then about four more times within `seconds`, until `is_done`."""
+
         def step() -> None:
             self._system.sleep(max(seconds / 4, POLL_SECONDS))
             self._scan_disks(servers)

@@ -9,8 +9,12 @@ requests, with a mark for each text and name. The steps are:
 - Stop all servers and start them again (the rerun), to see what each has kept.
 - Change the time in the coordinator's replies, to see whether the others adopt it.
 
-Each step makes the occasion that some rules need, and ends as soon as their answer is certain. A busy computer makes
-the waits longer; if a limit is reached first, the rules find too little, and give no verdict.
+Each step creates a situation that some rules need, and ends as soon as their answer is certain. The steps judge
+nothing: the rules later read the record. A busy computer makes the waits longer. If a time limit is reached first, the
+rules find too little evidence, and give no verdict.
+
+`step_actions` has the waits and the requests. A step is skipped if the edition lacks its demand; the demand "envelope"
+means that the edition fixes the names of services and fields.
 """
 
 from __future__ import annotations
@@ -40,11 +44,11 @@ WORK_SECONDS = 60.0
 BOTS_SECONDS = 45.0
 """Maximum wait for two bursts of each bot: 22 messages, with a pause of a second, take half of it."""
 OUTAGE_SECONDS = 75.0
-"""Real projects notice a dead server after 2 to 70 s."""
+"""Maximum wait for the survivors' reaction to a kill. Real projects notice a dead server after 2 to 70 s."""
 SHORT_OUTAGE_SECONDS = 40.0
-"""For servers that have never shown any sign of a coordinator."""
+"""That wait, for servers that have never shown any sign of a coordinator."""
 LISTED_SECONDS = 125.0
-"""A dead server that is still on the reference's list after this long stays there."""
+"""If a dead server is still on the reference's list after this long, the reference is taken never to remove it."""
 SETTLE_SECONDS = 25.0
 """Time for a message to reach a disk, for a server to catch up, or for a bot to go on."""
 SILENT_SECONDS = 30.0
@@ -57,6 +61,7 @@ RETURN_SECONDS = 20.0
 """The first outage leaves this much of the limit for what follows the restart."""
 RERUN_SECONDS = 10.0
 """Time for the servers to answer after their last restart. It comes on top of the limit of all steps."""
+# The users and the channel of the requests that the check writes itself.
 PERSON = "visitante"
 FRIEND = "colega"
 NOBODY = "ninguem"
@@ -83,7 +88,7 @@ class SystemSteps(CheckClient):
         self._work_without_faults()
         if victim := self._server_to_kill():
             self._kill_and_restart(victim)
-            self._ask_every_server("login")  # a server that starts empty now writes over its file
+            self._ask_every_server("login")  # a server that has not read its file at its start now overwrites it
             self._scan_disks_until(SETTLE_SECONDS, [victim], self._has_caught_up)
             self._try_the_election_again()
         self._isolate_a_server()
@@ -91,8 +96,10 @@ class SystemSteps(CheckClient):
         self._wait_until(SILENT_SECONDS, lambda: not self._is_bot_falling_silent())
         self._wait_until(HEARTBEAT_SECONDS, lambda: self._have_sent_heartbeats(2))
         self._test_the_server_list()
-        if self._seconds_left() > 0:  # no later write takes these logins to the disk
+        # Nothing is written after these logins, so they reach the disk only if a login itself is saved.
+        if self._seconds_left() > 0:
             self._ask_every_server("create", "login", rounds=1)
+        # `_stop_and_rerun` sets a time limit of its own. Afterwards the earlier limit holds again, a little extended.
         limit = self._limit_seconds
         self._stop_and_rerun()
         self._limit_seconds = limit + RERUN_SECONDS
@@ -101,7 +108,8 @@ class SystemSteps(CheckClient):
     # Steps.
 
     def _is_up(self) -> bool:
-        """Whether every container has a role, or those without one have had their time."""
+        """Whether the system has started: the servers are known, all bots send, and every container has a role. If that
+        never happens, the start counts as over once no further program has appeared for a while."""
         facts = self._facts
         # A client that has only logged in and listed the channels may be waiting for a person.
         active_bots = [calls for calls in facts.bots.values() if len(calls) > 2]
@@ -157,6 +165,7 @@ class SystemSteps(CheckClient):
         self._wait_for_capture()
 
     def _work_without_faults(self) -> None:
+        """Use the system while nothing is broken: send quickly, then leave it to the bots, and scan the files."""
         since = self._system.now()
         if self._facts.has_fixed_names:
             self._ask_for_server_list(REFERENCE_LEAD)
@@ -176,7 +185,8 @@ class SystemSteps(CheckClient):
             self._scan_disks_until(max(seconds_left, 0.0), self._facts.servers, self._all_is_stored)
 
     def _requests_for_three_intervals(self) -> int:
-        """Return how many requests show a server's intervals, even if these are twice as long as they should be."""
+        """Return how many requests each server must answer to show three of its intervals between heartbeats, or
+        between requests for the time. If the intervals seem too long, return twice as many."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         facts = self._facts
@@ -211,8 +221,12 @@ class SystemSteps(CheckClient):
                 return
 
     def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
-        """Create channels, log in, or list the channels. No message has the names that this brings, so a file has them
-        only if they are stored."""
+        """Repeat a bot's request of each purpose, "create", "login" or "list", `rounds` times for each server. The
+        broker passes requests on in turn, so each server should get some.
+
+        A new user or channel gets a mark as its name. No chat message has that name, so a file has it only if the
+        server stores logins or channels.
+        """
         count = rounds * len(self._facts.servers)
         for purpose in purposes:
             calls = [call for call in self._facts.calls if call.purpose == purpose and call.reply and not call.mark]
@@ -267,9 +281,13 @@ class SystemSteps(CheckClient):
         self._send_requests_until(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
     def _try_the_election_again(self) -> None:
-        """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
-        together may miss each other's first announcement: one that starts while the others listen ends that race.
-        That takes seconds, so it is tried before a long outage."""
+        """Kill further servers, until the death of a working coordinator has been seen.
+
+        The first kill may have missed it for two reasons. If no coordinator was recognised, any server may be it. And
+        servers that start together may miss each other's announcement, so that there was no accepted coordinator. A
+        server that restarts while the others listen ends that race. Such a restart takes only seconds, so it is tried
+        before another long outage.
+        """
         if "election" not in self._demands:
             return
         for _try in range(min(len(self._facts.servers), 3) + 1):
@@ -315,8 +333,8 @@ class SystemSteps(CheckClient):
             )
 
     def _test_the_server_list(self) -> None:
-        """If no server asks for the reference's list, ask for it, and then take a server away. This comes last: a
-        reference may not survive a request that it does not know."""
+        """If no server ever asks for the reference's list, guess that request, and then kill a server to see it leave
+        the list. This comes late, because a reference may not survive a request that it does not know."""
         facts = self._facts
         live_servers = [
             server
@@ -332,6 +350,7 @@ class SystemSteps(CheckClient):
             and self._seconds_left() > SETTLE_SECONDS
             and self._perform("kill", live_servers[-1])
         ):
+            # It is recorded as a "stop" of one server, so that the rules about the election ignore this outage.
             self._record_action("stop", live_servers[-1], since)
             self._send_requests_until(
                 OUTAGE_SECONDS,
@@ -427,7 +446,7 @@ class SystemSteps(CheckClient):
         )
 
     def _programs_that_greet_broker(self, messages: list[Message]) -> set[str]:
-        """Return the programs that sent the broker a message before it sent them one."""
+        """Return the programs that sent the broker a message before it sent them one, such as a worker's READY."""
         first_messages = {frozenset((message.sender, message.receiver)): message for message in reversed(messages)}
         return {
             message.sender
@@ -451,7 +470,8 @@ class SystemSteps(CheckClient):
         return all(sum(call.purpose == "publish" for call in calls) >= posts_needed for calls in calls_of_live_bots)
 
     def _have_sent_heartbeats(self, count: int) -> bool:
-        """Whether each server has sent heartbeats that go by the time, or has let the time for them pass."""
+        """Whether the wait for each server's heartbeat number `count` is over: it has come, or is overdue. There is no
+        wait if the edition ties heartbeats to the number of messages, since the check has sent enough of those."""
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
@@ -499,6 +519,7 @@ class SystemSteps(CheckClient):
         )
 
     def _all_had_time_to_print(self) -> bool:
+        """Whether no message that a program should print may still be waiting in its output buffer."""
         facts = self._facts
         printouts = []
         if "display" in self._demands and "envelope" not in self._demands:

@@ -1,4 +1,7 @@
-"""What stopped by itself during a check, and when. It is the first thing that a report says, and no verdict."""
+"""Finds the containers that exited by themselves during the check of a system, and the bots that went silent.
+
+A report lists these *stops* before its verdicts, because one crash often explains many of them. A stop is no verdict.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ SILENT_SECONDS = 20.0
 """A bot has stopped if it sends no request for this long at the end of the check."""
 BEFORE_KILL_SECONDS = 2.0
 AFTER_KILL_SECONDS = 10.0
-"""What stops this near to a kill or a cut is reported together with it."""
+"""If a stop lies this near to one of the check's kills or cuts, its description names that fault."""
 STOPS_MAX = 12
 LINES_SHOWN = 4
 LINE_MAX = 300
@@ -46,11 +49,13 @@ def stops_in(facts: ClientFacts) -> tuple[UnplannedStop, ...]:
 
 def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
     """Yield the time, the container and a description of each exit, and of each bot that went silent."""
+    # From the check's first "stop" on, servers are down on purpose, so later silence says nothing about the project.
     end = min((action.time for action in facts.record.actions if action.kind == "stop"), default=facts.now)
     exits = [entry for entry in facts.exits if entry.time < end]
     for entry in exits:
         yield entry.time, entry.name, _("{name} exited with status {status}.", name=entry.name, status=entry.number)
-    # Silence proves nothing if the recording ended early, or some traffic could not be read.
+    # Silence proves nothing if the recording ended early, or some traffic could not be read. The code "other" counts
+    # connections that are not ZeroMQ, and so hide no request.
     if facts.record.is_cut_short or any(count for code, count in facts.summary.unread.items() if code != "other"):
         return
     for name, calls in facts.bots.items():
@@ -63,8 +68,8 @@ def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
 
 
 def _nearby_fault(facts: ClientFacts, time: float) -> str:
-    """Return a sentence about the fault that the check injected near this time, if any. A request that was on its way
-    at the kill is sent a moment before it."""
+    """Return a sentence about the fault that the check injected near this time, if any. The time may also lie just
+    before the fault: a bot's last request may have been on its way when the server was killed."""
     for action in reversed(facts.record.actions):
         if action.kind == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The check had just killed {name}.", name=action.name)

@@ -1,4 +1,11 @@
-"""Tells which of a group's servers has stored what. Both the steps and the rules use this."""
+"""Finds out from the scans of their files which of a group's servers has stored what, for the steps and the rules.
+
+The check sends logins, channels and messages that contain a mark. A scan lists which marks and texts are in each file
+that a server can reach (see `file_search`). A file's `location` is equal for all servers that see the same file.
+
+Servers may mount one folder together, and then each scan sees the files of all. With `s1.json` and `s2.json` in it,
+each server still has its own data; with a single `data.json`, they share it. Most of this module tells these two apart.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +19,8 @@ from coreto.tools.check.system.timeline import NEVER
 
 
 def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[DiskScan]:
-    """Return the scans of one server, or of all. Those after the last restart count only if `since` is after it."""
+    """Return the scans of one server, or of all, within a span of time. The scans after the rerun are included only if
+    `since` is not before the rerun."""
     if since < facts.rerun_time:
         until = min(until, facts.rerun_time)
     return [scan for scan in facts.record.disk_scans if server in ("", scan.server) and since <= scan.time < until]
@@ -39,7 +47,8 @@ def changed_files(facts: Facts, server: str = "") -> set[str]:
 
 
 def servers_with_access(facts: Facts, file: StoredFile) -> set[str]:
-    """Return the servers that can reach a file. In a shared folder, a file with one server's name is that server's."""
+    """Return the servers to which a file in a mount may belong; none for a file in no mount. In a shared folder, a file
+    with one server's name in its path belongs to that server alone."""
     mounts = {member.name: member.mounts.values() for member in facts.record.members if member.name in facts.servers}
     users = {
         name
@@ -57,8 +66,8 @@ def servers_with_access(facts: Facts, file: StoredFile) -> set[str]:
 
 
 def stored_by(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
-    """Return the texts that any scan found in the files of a server, without the files of other servers in a shared
-    folder. One scan may catch a file half written."""
+    """Return the texts that were found in the files of a server, without the files of other servers in a shared folder.
+    All scans in the span count together, because a single one may catch a file half written."""
     files_by_location: dict[str, StoredFile] = {}
     texts_by_location: dict[str, set[str]] = {}
     for scan in disk_scans(facts, server, since, until):
@@ -87,7 +96,8 @@ def marked_name_calls(facts: Facts, purpose: str) -> list[ClientCall]:
 
 
 def first_use_time(facts: Facts, call: ClientCall) -> float:
-    """Return when a message first named the check's channel. From then on, files have that name in any case."""
+    """Return when a chat message was first sent to the channel that `call` created. From then on, a file may have that
+    name only because it stores the message."""
     return next((post.time for post in facts.calls_for("publish") if call.mark in post.channel), NEVER)
 
 
@@ -99,6 +109,8 @@ def marked_writes(facts: Facts) -> list[ClientCall]:
 def shared_files(facts: Facts) -> list[StoredFile]:
     """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
     calls = marked_writes(facts)
+    # Without any marks, the bots' user names must do. A file that came with the project may have those too, so it
+    # counts only if it has changed during the run.
     tokens = {call.mark for call in calls} or {call.user for call in facts.calls_for("login") if call.user}
     changed_paths = None if calls else changed_files(facts)
     files = [file for file in files_containing(facts, tokens) if changed_paths is None or file.path in changed_paths]
@@ -113,8 +125,8 @@ def shared_files(facts: Facts) -> list[StoredFile]:
 
 
 def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> list[StoredFile]:
-    """Return the files that several servers write to. A mark that only one server got is in one file alone; if a file
-    has such marks of two servers, both write to it."""
+    """Return the files that several servers write to. A mark that is in only one file was not replicated, so the server
+    that got its request wrote it. A file with such marks from two servers has two writers."""
     server_by_mark: dict[str, str] = {}
     for server, served_calls in facts.served_calls.items():
         server_by_mark |= {served_call.call.mark: server for served_call in served_calls if served_call.call.mark}
@@ -131,7 +143,8 @@ def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> l
 
 
 def standby_files(facts: Facts) -> list[StoredFile]:
-    """Return the data files that several servers can reach, if they are fewer than these servers."""
+    """Return the files with messages that several servers can reach, if they are fewer than these servers. Unlike
+    `shared_files`, this includes a standby server, which has answered no request."""
     files = [
         file
         for file in files_containing(facts, (call.mark for call in facts.marked_posts()))

@@ -1,7 +1,8 @@
 """The experiment on physical clocks: the coordinator's replies tell a later time, and the followers should adopt it.
 
 Containers share the machine's clock, so the time is changed in the reply, as it leaves the coordinator. However a time
-is written, its leading digits stay the same for minutes. They show where it is, and the other digits are overwritten.
+is written, its leading digits stay the same for minutes. They show where in a packet it is, and the digits after them
+are overwritten. A *follower* is a server that asks the coordinator for the time.
 
 For example, the Unix time 1767225612 as text is to become 1767225672. Both begin with `17672256`, so a firewall rule in
 the coordinator's container replaces the two bytes after that prefix by `72` (see `Overwrite`).
@@ -22,13 +23,13 @@ from coreto.tools.check.system.marked_requests import later_time
 from coreto.tools.compose.link_faults import Overwrite
 
 SHIFT_SECONDS = 60.0
-"""The changed replies all tell the time that lies this far after the experiment's start."""
+"""The changed replies all have the same time: this many seconds after the start of the experiment."""
 SHIFT_SECONDS_MIN = 20.0
 """A reply counts as shifted while it is this far ahead."""
 MOVE_SECONDS_MIN = 2.0
 """A follower may take an average, so its clock need only move this far."""
 ZONE_SECONDS = 900
-"""Time zones differ by multiples of this."""
+"""Time zones differ by multiples of this. A timestamp may be in any zone, so only the remainder is compared."""
 CONTEXT_BYTES = 8
 """Maximum bytes before the overwritten digits that a firewall rule compares."""
 ISO_LETTERS = len("2026-01-01T12:00:00")
@@ -76,7 +77,11 @@ def _common_prefix(first: bytes, second: bytes) -> bytes:
 def _overwrites_at_each_offset(
     reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes
 ) -> Iterator[Overwrite]:
-    """Look for a time in both byte orders. The byte before it has its type, length or field number."""
+    """Yield a change for each place at which the reply has the time `sent_bytes`, in either byte order.
+
+    The byte before the time, which has its type, length or field number, is compared too. In little-endian order the
+    stable digits come last, so they become `Overwrite.after`.
+    """
     raw = b"".join(reply.wire.frames)
     port = reply.wire.port
     for match in re.finditer(b"(?s)(.?)" + re.escape(sent_bytes), raw):
@@ -86,7 +91,8 @@ def _overwrites_at_each_offset(
 
 
 def _spellings(value: object) -> list[bytes]:
-    """Return the bytes that formats write for a time, the most significant first."""
+    """Return the ways in which formats write a time, each with its most significant byte first: as a binary number, as
+    a varint of Protobuf, or as text."""
     if isinstance(value, float):
         return [struct.pack(">d", value), b"%d" % value]
     if isinstance(value, int):
@@ -95,8 +101,8 @@ def _spellings(value: object) -> list[bytes]:
 
 
 def time_replies(facts: Facts) -> list[Message]:
-    """Return the coordinator's replies with the time since the last restart of all servers. It may poll the others
-    too, so an announcement says which server it is."""
+    """Return the coordinator's replies to requests for the time, since the rerun. A coordinator may ask the others for
+    their time too, so the last announcement decides whose replies count; without one, those of all servers do."""
     replies = [
         message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"
     ]
@@ -110,7 +116,8 @@ def time_replies(facts: Facts) -> list[Message]:
 
 
 def reactions(facts: Facts) -> list[ShiftReaction]:
-    """Return one for each follower that got a shifted time, and then answered a client with a readable timestamp."""
+    """Return the reaction of each follower that got a shifted time, and then answered a client with a readable
+    timestamp."""
     shift_times = {action.name: action.time for action in facts.record.actions if action.kind == "shift"}
     first_shifted_replies: dict[str, Message] = {}
     for reply in time_replies(facts):

@@ -5,7 +5,10 @@
                       kill       restart                      all servers   all servers
                                                               are stopped   are restarted
 
-Most tables stop at `end`. `without` gives the facts that hold even if some rows of the reading are wrong.
+Most tables stop at `end`. `Timeline` is the base class of `Facts`, which the rules use.
+
+Some rows of the reading are only guesses. `without` gives the facts as they would be if these rows were unknown, so
+that the rules can see whether a verdict depends on a guess. `VISITOR` is the container from which the check sends.
 """
 
 from __future__ import annotations
@@ -41,7 +44,7 @@ class Endpoint(NamedTuple):
 
 
 class Outage(NamedTuple):
-    """A time in which the check kept a server dead."""
+    """A time in which the check kept the server `name` down. `since` is the time of the command that killed it."""
 
     name: str
     since: float
@@ -74,7 +77,7 @@ class Timeline:
             for action in actions
             if action.kind == "restart" and action.time > stop_time
         ]
-        """The last step stops all servers, and starts them again."""
+        """One outage for each server in the rerun, the step that stops all servers and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
         self.end = stop_time
         """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
@@ -91,7 +94,8 @@ class Timeline:
         self.direct_messages = self._until_end(traffic.direct_messages)
         self.replies = dict(traffic.replies)
         self.all_messages = list(traffic.messages)
-        """All messages, also those after `end`. Their form is the group's doing at any time."""
+        """All messages, also those after `end`. The check cannot cause a wrong format, so the rules about the form of
+        messages judge these too."""
         self._traffic = traffic
         self._events = self._until_end(recording.events)
         self._actions = self._until_end(actions)
@@ -119,7 +123,7 @@ class Timeline:
 
     @cached_property
     def summary(self) -> Summary:
-        """Only for a recording that has ended."""
+        """The tap's findings, and what it could not read. Use it only for a recording that has ended."""
         return self._recording.tap.summary()
 
     # Containers.
@@ -175,7 +179,8 @@ class Timeline:
 
     @cached_property
     def exits(self) -> list[TapInput]:
-        """The containers that exited by themselves, except those that wait for a person."""
+        """The exits of containers that ended by themselves. A container that waits for a person, and never sent
+        anything, is left out."""
         senders = {message.sender for message in self.direct_messages}
         return [
             entry
@@ -191,7 +196,7 @@ class Timeline:
 
     @cached_property
     def crashes(self) -> list[TapInput]:
-        """The exits with an error that came before the check broke anything, and not from one of its requests."""
+        """The exits with an error status that came before the first fault, and that no request of the check caused."""
         return [
             entry
             for entry in self.exits
@@ -207,7 +212,8 @@ class Timeline:
         return [entry.time for entry in self._events if entry.kind == "started" and entry.name == name]
 
     def fatal_request(self, entry: TapInput) -> Message | None:
-        """Return the request of the check that a program did not survive."""
+        """Return the request of the check that probably caused the exit `entry`: one that reached the program shortly
+        before, and was never answered."""
         checker_requests = (
             message
             for message in self.direct_messages
@@ -257,10 +263,12 @@ class Timeline:
 
     @cached_property
     def first_fault_time(self) -> float:
+        """The time of the check's first kill, cut or stop; `NEVER` if there was none."""
         return self.next_fault_after(0.0)
 
     @cached_property
     def outages(self) -> list[Outage]:
+        """The outages of single servers, in order. Those of the rerun are in `reruns`."""
         outages = []
         for action in self._actions:
             if action.kind not in ("kill", "stop") or not action.name:
@@ -278,7 +286,7 @@ class Timeline:
 
     @cached_property
     def fault_free_spans(self) -> list[tuple[float, float]]:
-        """The times in which all servers ran, and nothing was broken."""
+        """The times in which all servers ran: from the start, and from each restart, until the next fault."""
         restart_times = [action.time for action in self._actions if action.kind == "restart"]
         return [(since, self.next_fault_after(since)) for since in (0.0, *restart_times)]
 
@@ -288,6 +296,7 @@ class Timeline:
 
     @cached_property
     def after_rerun(self) -> list[Message]:
+        """The messages since all servers were started again."""
         return [message for message in self._traffic.messages[len(self.messages) :] if message.time > self.rerun_time]
 
     def has_answered_after_rerun(self, server: str) -> bool:

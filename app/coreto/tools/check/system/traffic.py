@@ -1,7 +1,8 @@
-"""The messages of a recording, sorted as they come, so that the steps can read the recording again every second.
+"""Sorts the captured messages of a system into the lists from which `Timeline` and `Facts` are built.
 
-A request that passes a broker is captured once for each hop, and a publication once before the proxy and once for each
-subscriber.
+Each message is sorted once, when it arrives, because the steps build the facts anew every second. A request that passes
+a broker is captured once for each hop, and a publication once before the proxy and once for each subscriber. If a
+message only passes on another, that other one is its `wire.origin`.
 """
 
 from __future__ import annotations
@@ -18,20 +19,22 @@ _MARK = re.compile(MARK.pattern.encode())
 
 
 class Traffic:
-    """Every list is in the order of the capture, and only grows."""
+    """The messages of one recording. Every list is in the order of the capture, and only grows."""
 
     def __init__(self) -> None:
         self.messages: list[Message] = []
         """All but the subscriptions."""
         self.subscriptions: list[Message] = []
         self.direct_messages: list[Message] = []
-        """What a program itself sent to one other, except replies."""
+        """The first hop of each message that is neither a reply nor a publication; mostly requests. The name does not
+        mean the chat's direct messages."""
         self.passed_on: dict[int, list[Message]] = defaultdict(list)
         """The further hops of such a message, by its number."""
         self.replies: dict[int, Message] = {}
         """The reply to each hop of a request, by the number of that hop."""
         self.next_on_connection: dict[int, Message] = {}
-        """The next message on the same connection, if it goes back: on sockets that owe no reply, it may be one."""
+        """By a message's number, the next message on its connection, if that goes in the other direction. On a socket
+        that need not reply, such as a DEALER, it may be the reply."""
         self.publications: list[Message] = []
         """Each publication as its author sent it."""
         self.deliveries: list[Message] = []
@@ -50,7 +53,7 @@ class Traffic:
         if wire.pattern == "publication":
             self._add_publication(message)
             return
-        if wire.dropped and wire.pattern == "reply":
+        if wire.dropped and wire.pattern == "reply":  # the receiver's socket has discarded it, so it answers nothing
             return
         previous_message = self._last_on_connection.get(wire.connection)
         if previous_message is not None and previous_message.sender != message.sender:
@@ -74,4 +77,5 @@ class Traffic:
 
 
 def marks_in(message: Message) -> list[str]:
+    """Return the marks in a message, each once, in order."""
     return list(dict.fromkeys(mark.decode() for frame in message.wire.frames for mark in _MARK.findall(frame)))
