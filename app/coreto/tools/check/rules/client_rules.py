@@ -1,6 +1,11 @@
 """The rules for the requests of a student's client: their form, their Lamport clocks and their order.
 
-A request's `connection` begins with the number of the client's start and a colon, so that prefix names one process.
+Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the client's
+messages, and the actions that `programs/client_steps.py` lists, such as "working". `body_of` gives a request as the
+client wrote it, and `meaning_of` with the assignment's names.
+
+A request's `connection` looks like `2:00ab`: the number of the client's start, and the id of its socket. So the part
+before the colon identifies one process.
 """
 
 from __future__ import annotations
@@ -27,8 +32,8 @@ from coreto.wire.names import printable
 from coreto.wire.request_readers import READERS
 
 ROUNDS_TO_ONE_MAX = 6
-"""A bot that sends more rounds in a row to one channel does not choose. Among 8 channels, chance does that 4 times in a
-million."""
+"""A bot that sends more bursts than this in a row to one channel does not choose at random. The check offers 8
+channels, so chance picks the same one 7 times in a row in about 4 of a million cases."""
 
 
 def _requests(record: ProgramRecord) -> list[ProgramMessage]:
@@ -74,6 +79,7 @@ def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
     for message in requests:
         service = body_of(message).service
         intended_service = _service(message)
+        # `entrar` is a wrong name for `login` only if the client never sends `login` itself.
         if intended_service in FIELDS and intended_service not in used_services:
             sentence = _(
                 "The assignment calls this service '{right}', not '{service}'.",
@@ -127,7 +133,8 @@ C2 = Rule(
 
 
 def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each request has `timestamp` and `clock`. If any has a clock, the rules about clocks can go on."""
+    """Judge that each request has `timestamp` and `clock`. If any request has a clock, a failure here does not keep the
+    rules about clocks from being judged."""
     for message in _requests(record):
         content = body_of(message)
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
@@ -183,6 +190,7 @@ C4 = Rule(
 def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
     """Judge that each request has a higher clock value than the one before, and does not just repeat a reply's."""
     calls = record.calls("broker")
+    # If a client opens a new connection for each request, the order shows only in that it waited for each reply.
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
         raise NotSeenError
@@ -197,7 +205,8 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
             )
             is_repeated = before.withheld and before.frames == after.frames
             yield Violation(sentence, (before, after), "clock", "differs" if is_repeated else None)
-    # Only the first reply is certainly far ahead. Later, a client that ignores replies may hit their value by chance.
+    # A client may also take the reply's value without adding 1. Only the first reply is certainly far ahead of the
+    # client's clock; a client that ignores replies may reach the value of a later one by chance.
     for earlier, later in list(_next_on_connection(calls))[:1]:
         request_clock = number_at(body_of(later.request))
         if earlier.reply and request_clock is not None and request_clock == number_at(body_of(earlier.reply)):
@@ -206,7 +215,8 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _is_in_order(before: RequestAndReply, after: RequestAndReply) -> bool:
-    """Whether one process certainly sent these requests in this order. Two threads with a socket each may overtake."""
+    """Whether the client certainly sent these requests in this order. That is so on one connection, and for a request
+    after one whose reply was withheld. Otherwise, two threads with a socket each may have overtaken each other."""
     first = before.request
     second = after.request
     is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
@@ -286,7 +296,10 @@ C6 = Rule(
 
 
 def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client adopts the clock of a publication that the checker set far ahead ("lead shown")."""
+    """Judge that the client adopts the clock value of a publication, which the checker has set far ahead.
+
+    The action "lead shown" says that the client showed that publication, and sent a message after the time `since`.
+    """
     if record.actions("bot") and not record.actions("lead shown"):
         raise NotApplicableError  # a bot need not read publications
     for action in record.actions("lead shown"):
@@ -381,6 +394,7 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
     topics = record.topics()
     working = record.actions("working")[0]
     if not is_covered(name, topics):
+        # A client that took its login for failed may rightly not subscribe.
         if complaint := COMPLAINT.search(record.output(logins[-1].time, working.time)):
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
@@ -421,7 +435,8 @@ C9 = Rule(
 
 
 def bot_rounds(record: ProgramRecord) -> list[list[ProgramMessage]]:
-    """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
+    """Return a bot's *rounds* while it was watched: each is a run of consecutive messages to the same channel. If the
+    bot picks the same channel twice, a round has two bursts."""
     observations = record.actions("bot watched")
     since = record.client_start_time
     until = float("inf")

@@ -1,6 +1,8 @@
 """The rules for what several copies of a student's server do together: heartbeats, clocks, election and replication.
 
-They judge the actions that `programs/server_group_steps.py` records.
+Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
+`programs/server_group_steps.py` records and lists, and "listened", which says that the checker has waited for
+heartbeats. The rules S2 and S7 in `needs` are that the server accepts valid requests, and reports to the reference.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ CHANGES_MAX = 4
 
 
 def _require_certainty(action: CheckerAction) -> None:
-    """Raise `NotSeenError` if the environment of the check may be the reason why something did not happen."""
+    """Raise `NotSeenError` if the action has a `doubt`: a reason why the check itself may have caused the failure."""
     if action.details["doubt"]:
         raise NotSeenError(action.details["doubt"])
 
@@ -82,7 +84,8 @@ S7 = Rule(
 
 
 def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a wrong clock gets corrected; if none was measured, that the copies ask each other for the time."""
+    """Judge that a clock which the checker has set wrong gets corrected. If the server does not let the checker set its
+    clock, judge only that the copies ask each other for the time."""
     for action in record.actions("clock"):
         if abs(float(action.details["after"])) > CLOCK_TOLERANCE_SECONDS:
             yield Violation(
@@ -176,7 +179,7 @@ def _replicates(record: ProgramRecord) -> Iterator[Violation]:
     action = _actions_with_several_copies(record, "spread")[0]
     if record.actions("shares files"):
         sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
-        # Two results are offered: wrong if the assignment has this demand, and else fragile.
+        # Only one of these two counts: the first if the edition has that demand, and else the second.
         yield Violation(sentence, demand="own-files")
         yield Violation(sentence, result="fragile")
     elif action.details["missing"]:

@@ -1,10 +1,15 @@
-"""How the rules judge the record of one student's program.
+"""Applies the rules to the record of one student's program, and returns their verdicts.
 
-A rule's function reads a `ProgramRecord`: the program's messages and output, and the checker's actions. The function
-yields a `Violation` for each way in which the program breaks the rule, the clearest first. It raises `NotSeenError` if
-the check never reached the situation that the rule is about.
+A rule's function reads a `ProgramRecord`: the program's messages and output, and the checker's actions. What the
+function does decides the result:
 
-A violation is wrong only if it breaks a demand of the edition.
+    it yields nothing                ok
+    it yields a `Violation`          the rule's usual result, mostly wrong; of several, the clearest comes first
+    it raises `NotSeenError`         no verdict: the check never reached the situation that the rule is about
+    it raises `NotApplicableError`   the rule is left out of the report
+
+A violation is wrong only if it breaks a demand of the edition; otherwise it is ignored. A rule is "not reached" if one
+of the rules in its `needs` has failed, or has no verdict.
 """
 
 from __future__ import annotations
@@ -35,7 +40,7 @@ class Violation(msgspec.Struct, frozen=True):
     demand: str = ""
     """The demand that the program breaks, if it is not the rule's first."""
     blocks: bool = True
-    """False if the checker has worked around the problem, so that the rules that need this one can be judged."""
+    """Whether the rules that need this one become "not reached". False if the checker has worked around the problem."""
 
 
 class NotSeenError(Exception):
@@ -86,6 +91,7 @@ def _verdict(
         if rule.required_action and not record.actions(rule.required_action):
             raise NotSeenError
         violation = _worst_violation(rule, record, edition)
+        # The action "untried" names the rules for which a step was never completed. They cannot be ok.
         if violation is None and any(
             rule.number in action.details["rules"].split(",") for action in record.actions("untried")
         ):
@@ -111,7 +117,7 @@ def _verdict(
 
 
 def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition) -> Violation | None:
-    """Return the first finding that breaks a demand of the edition, or else the first one that is only a remark."""
+    """Return the first violation that is wrong in this edition, or else the first that is only fragile or differs."""
     remark = None
     for violation in rule.judge(record):
         if (violation.result or rule.result) != "wrong":

@@ -1,6 +1,7 @@
 """The rules for a student's reference.
 
-They judge the actions that `programs/reference_steps.py` records.
+Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
+`programs/reference_steps.py` records and lists.
 """
 
 from __future__ import annotations
@@ -56,8 +57,11 @@ R1 = Rule(
 
 
 def rows_of(reply: DecodedFrame) -> list[list[object]] | None:
-    """Return the values of each server in a reply to `list`, or None if it has no list. The assignment says only that
-    an entry has a name and a rank."""
+    """Return one row for each server in a reply to `list`, or None if the reply has no list.
+
+    The assignment says only that an entry has a name and a rank. So a row is just the entry's keys and values, whatever
+    its form: `{"name": "a", "rank": 1}` gives `["name", "rank", "a", 1]`, and `["a", 1]` stays as it is.
+    """
     fields = {**reply.fields, **reply.data}
     entries = fields.get("list", next((value for value in fields.values() if isinstance(value, list)), None))
     if isinstance(entries, dict):
@@ -119,7 +123,9 @@ R2 = Rule(
     required_action="list",
 )
 
+# A reference follows two rules of servers too: every request gets a reply (S1), with a timestamp and a clock (S3).
 R3 = msgspec.structs.replace(S1, number="R3", demands=("rank", "list", "heartbeat"))
 R4 = msgspec.structs.replace(S3, number="R4", demands=("clock-field", "clock-receive"))
 
 REFERENCE_RULES = (R1, R3, R2, R4)
+"""Each rule comes after those that it needs."""

@@ -1,6 +1,8 @@
 """What a rule is, and its verdict: the same for single programs (C, S, R) and for whole systems (P).
 
-Only the assignment makes something wrong: a rule applies only if the edition contains its demand.
+A rule tests *demands*, the requirements of the assignment (see `editions`), and applies only if the chosen edition has
+one of them. A rule without demands is *advice*: breaking it is fragile, and never wrong. A *question* is the result
+"no verdict", which the teacher can decide.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from coreto.texts import N_, _
 from coreto.tools.check.editions import Edition
 
 J_co = TypeVar("J_co", covariant=True)
+"""The type of a rule's function, which differs between programs and systems."""
 M = TypeVar("M")
 
 Result = Literal["ok", "wrong", "fragile", "differs", "not reached", "no verdict"]
@@ -44,6 +47,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """One rule and its explanation. The explanation is translated when it is shown."""
 
     number: str
+    """Such as "C6"."""
     demands: tuple[str, ...] = ()
     """The demands of the assignment that the rule checks (see `editions`). A rule without any is only advice."""
     title: str
@@ -51,7 +55,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     judge: J_co
     """Looks at the record of a program (see `judging`) or of a system (see `system.rule`)."""
     needs: tuple[str, ...] = ()
-    """Rules without which this one cannot be judged."""
+    """The numbers of the rules without which this one cannot be judged."""
     failure_title: str = ""
     """The headline of a failure, if it is not the title."""
     why: str = ""
@@ -60,15 +64,15 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """What a programmer should do to follow the rule."""
     example: str = ""
     planted_defect: str = ""
-    """The defect that the tests plant to see the rule broken. For a program, it has the rule's number."""
+    """For a system: the name of a defect that the tests build into a correct system, to see that this rule finds it."""
     result: Result = "wrong"
     """The usual result if the rule is broken."""
     excluded_by_demand: str = ""
-    """A demand with which the rule does not apply."""
+    """The rule does not apply in an edition that has this demand."""
 
     # For programs.
     advice_for: str = ""
-    """For advice: a demand without which the edition never brings the program into this situation."""
+    """For advice: it is given only if the edition has this demand, without which the situation never arises."""
     required_action: str = ""
     """The name of a `CheckerAction`; if the record has no such action, the rule cannot be judged."""
     unseen_reason: str = N_("The situation that this rule is about never occurred.")
@@ -78,18 +82,18 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
 
     # For systems.
     unexamined: str = ""
-    """The part of the demand that an `ok` says nothing about, so that the teacher must read it in the code."""
+    """What the rule does not test of its demand. An `ok` names this, so that the teacher can look at it in the code."""
     purposes: tuple[str, ...] = ()
-    """The purposes of the messages that the rule is about. A question shows an example of each."""
+    """The purposes of the messages that the rule is about, such as "login". A question shows examples of these."""
     contradicted_by: tuple[str, ...] = ()
-    """The codes of the tap's findings that turn its `ok` into a question."""
+    """The codes of the tap's findings, such as "unanswered", that turn the rule's `ok` into a question."""
     findings: tuple[str, ...] = ()
     """The codes of the tap's findings that can explain why the rule is not followed."""
     counts_messages: bool = False
-    """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
+    """Whether the rule can be wrong because a message is missing. That proves nothing if the capture has gaps."""
     about_roles: tuple[str, ...] = ()
-    """Roles. A finding explains the rule only if it names a host with one; with `server` alone, only if it names no
-    client, broker or reference."""
+    """The roles that the rule is about. A finding of the tap counts for the rule only if it names a host with one of
+    them. If the only role is `server`, the finding must also name no client, broker or reference."""
 
 
 class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
@@ -105,7 +109,7 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     cause: str = ""
     """A sentence about what happened, with the values."""
     time: float | None = None
-    """Its moment, in seconds since the first program started."""
+    """When it happened, in seconds since the first program started."""
     messages: tuple[M, ...] = ()
     """The messages that show it; the last one contains the error."""
     lines: tuple[str, ...] = ()
@@ -127,7 +131,8 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
 
 
 def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
-    """Return the rules that have a demand in this edition, and the advice that belongs to them."""
+    """Return the rules that have a demand in this edition, and the advice whose `needs` are all among the returned
+    rules. `rules` must have each rule after those that it needs."""
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
         is_advice = (

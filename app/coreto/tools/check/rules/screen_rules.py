@@ -1,4 +1,9 @@
-"""The rules for what a client shows its user, and for how it copes with faults of the network."""
+"""The rules for what a student's client shows its user, and for how it copes with faults of the network.
+
+Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the client's
+output, and the actions that `programs/client_steps.py` lists, such as "said". An action's `token` is the unique word in
+its test message, so the client has shown that message if the token is in the output.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +19,14 @@ from coreto.tools.check.rules.rule import Rule
 _MISSING_VALUE = pattern("missing value")
 """Matches what programs print for a field that a publication does not have."""
 COMPLAINT = pattern("complaint")
+"""Matches words with which a client reports an error."""
 _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
 
 
 def is_raw(output: str) -> bool:
-    """Whether the output has the undecoded bytes of a message."""
+    """Whether the output has the undecoded bytes of a message. An invalid character alone may be a broken accent, so
+    it counts only together with the name of the field `timestamp`."""
     return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
@@ -65,6 +72,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
         yield Violation(_("The client printed the bytes of a publication without decoding them."), evidence)
     elif line and not _MISSING_VALUE.search(line.partition(token)[0]):
         yield Violation(_("The message appeared without the name of its sender, {user}.", user=user), evidence)
+    # The client got the publication from another group's server, so no other format was tried.
     elif record.actions("pair"):
         text = _one_line(last.details["text"])
         yield Violation(_("{user} wrote '{text}', but the message did not appear.", user=user, text=text), evidence)
@@ -78,7 +86,8 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _printed_after(record: ProgramRecord, action: CheckerAction) -> str:
-    """Return what the client printed after an action, until it was started again or other formats were tried."""
+    """Return what the client printed after an action, until it was started again or was sent a publication that it need
+    not show: one in another format, one for another user, or garbage."""
     end_times = [
         later_action.time
         for name in ("started", "tried", "said aside", "garbage")
@@ -125,7 +134,7 @@ def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
     if not any(
         next_message.details["token"] in record.output(action.time) for next_message in record.actions("after aside")
     ):
-        raise NotSeenError  # until the next message for the user appears, this one may still arrive
+        raise NotSeenError  # the message for `anabela` may still be on its way until the one sent after it is shown
 
 
 C11 = Rule(

@@ -1,4 +1,9 @@
-"""The rules for a student's server; those for several servers together are in `group_rules`."""
+"""The rules for a student's server; those for several servers together are in `group_rules`.
+
+Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
+`programs/server_steps.py` and `programs/server_calls.py` record and list, such as "published" and "rejected". A *token*
+is the unique word in a test message. `reference_rules` uses S1 and S3 for references too.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +89,8 @@ S1 = Rule(
 
 
 def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
-    """Yield the findings on valid requests that a program refused, or accepted only in other words."""
+    """Yield a violation for each valid request that a program refused, or accepted only with other names for its
+    fields, and for each reply that is not a MessagePack map with `service` and `data`."""
     for action in record.actions("rejected"):
         sentence = _("The program refused a correct '{service}': {said}", **action.details)
         yield Violation(sentence, action.evidence, "status", blocks=action.details["service"] != "message")
@@ -111,6 +117,7 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
     for action in record.actions("listed"):
         service = action.details["service"]
         reply = body_of(action.evidence[-1])
+        # The assignment of 2025 puts the list of channels under `users`, so that key is right for both lists.
         names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
         if action.details["name"] not in (listed_names(reply) or ()):
             sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.details)
@@ -196,7 +203,8 @@ S3 = Rule(
 
 
 def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the server refuses unknown channels and users. Creating a channel twice only differs."""
+    """Judge that the server refuses a message to an unknown channel or user. The assignment leaves open whether a
+    channel may be created twice, so accepting that has the result "differs"."""
     for action in record.actions("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
             sentence = _("{what}: the reply reported success.", what=action.details["what"])
@@ -251,7 +259,7 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
             )
             yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
-            # A new PUB socket may lose its first messages.
+            # Losing up to half of them is left to S6, which demands that all arrive.
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):

@@ -1,4 +1,12 @@
-"""The rule that a group's system goes on serving while one server is down, and what the check's faults cost."""
+"""Rule P33: a group's system goes on serving while one server is down. Also describes what the check's faults cost.
+
+The check kills a server, keeps sending requests, and restarts it: that time is an `Outage`. Three failures are looked
+for: the bots stop, no request succeeds for long, or the restarted server never serves again. The comparisons leave a
+second of slack around the kill, because a request may have been on its way then.
+
+`rule.py` explains the results, such as `question`. Its `needs` here are P4 (the servers answer) and P19 (the bots keep
+sending).
+"""
 
 from __future__ import annotations
 
@@ -47,7 +55,7 @@ def stays_available(facts: Facts) -> Conclusion:
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
     """Whether a server got requests before the outage, and never answered any. Then it is not the outage that stops the
-    service. A standby server gets no requests before it."""
+    service. A standby server is not mute: it gets no requests before the outage."""
     return any(
         served_call.request.time < outage.since - 1 for served_call in facts.served_calls[server]
     ) and not facts.answered_calls(server)
@@ -66,6 +74,7 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
         for call in facts.calls
         if first_call.time <= call.time < first_call.time + seconds and not call.is_accepted
     ]
+    # The outage is to blame only if several requests failed, and such a request had succeeded before.
     if len(failed_calls) < CASES_MIN or not any(
         call.is_accepted for call in facts.calls_for(first_call.purpose, outage.since)
     ):
@@ -122,7 +131,8 @@ def _keeps_getting_replies(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
-    """Whether a bot's request died with the server. The assignment asks no client to repeat it."""
+    """Whether a bot's request was lost when the server died. The assignment asks no client to repeat a request, so a
+    bot that then waits for ever is not at fault."""
     served_calls = facts.served_calls.get(outage.name, ())
     calls_in_flight = {
         served_call.call
@@ -139,7 +149,8 @@ def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
-    """Judge a restarted server that answered nobody. It is only fragile if the kill tore its file, or it exited."""
+    """Judge a restarted server that answered nobody: wrong, but only fragile if the kill left its file half written
+    (torn), or if it exited."""
     span = outage.until, outage.next_fault_time
     served_by_survivors = [
         served_call for server in facts.survivors_of(outage) for served_call in facts.answered_calls(server, *span)
@@ -161,7 +172,7 @@ def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
 
 
 def fault_costs(facts: Facts) -> Iterator[str]:
-    """Describe what the faults cost the system. This is beyond the assignment."""
+    """Yield sentences about what the first kill and the cut cost the system. They inform, and affect no grade."""
     for outage in filter(facts.survivors_of, facts.kill_outages[:1]):
         unanswered_calls = [
             call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply

@@ -1,7 +1,11 @@
-"""Rules about the publications in a group's system, and about what its bots do.
+"""Rules about the publications in a group's system (P13 to P15), and about what its bots do (P16, P18, P19).
 
-A bot sends in *cycles*: it picks a channel, and sends a *burst* of messages to it. The check sends as the users
-`PERSON` and `FRIEND`, always with a mark; so a call without a mark is a bot's.
+A bot sends in *cycles*: it picks a channel, and sends a *burst* of messages to it. A *run* is all its consecutive
+messages to one channel. The check's own messages always have a mark; so a request to publish without one is a bot's.
+
+`rule.py` explains the results, and the helpers that "conclude if" or return None. The rules in `needs` are P3 (enough
+bots run), P4 (the servers answer), P5 (logins), P6 (channels are listed), P8 (the assignment's names), P13 (the proxy),
+P14 (messages are published) and P19 (bots keep sending).
 """
 
 from __future__ import annotations
@@ -38,15 +42,17 @@ PAUSE_SHARE_MAX = 1.8
 LOST_SHARE = 0.25
 """A server that leaves at least this share of its accepted messages unpublished does so systematically."""
 CHANCE_MAX = 0.01
-"""What a bot that draws its channel does less often than this is no coincidence."""
+"""A bot is taken not to pick its channel at random if chance would give its choices with at most this probability."""
 QUIET_SECONDS = 4.0
-"""A bot that reads publications until none comes is not held up by the check if it gets none for this long."""
+"""A bot may read publications until none comes, so the check's own messages could keep it from sending. They cannot if
+it gets none for this long."""
 
 
 def has_proxy(facts: Facts) -> Conclusion:
     """Judge that a proxy in its own container has XSUB and XPUB on the demanded ports."""
     numbers = facts.edition.numbers
     proxies = facts.hosts_with_role("proxy")
+    # A proxy may also be made of a plain SUB and PUB socket. That works, and so only differs.
     is_plain = bool(proxies) and not (facts.endpoint_of("XSUB") or facts.endpoint_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
     endpoints = {}
@@ -69,6 +75,7 @@ def has_proxy(facts: Facts) -> Conclusion:
 
 
 def _without_proxy(facts: Facts) -> Conclusion:
+    """Judge a system in which the two sockets of a proxy were not both seen."""
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
     if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
         sentence = _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint.host)
@@ -112,7 +119,8 @@ def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
 
 
 def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCall]:
-    """Return what a server accepted while the check's subscription had reached it, and nothing was broken."""
+    """Return the requests whose publication the capture must show: a server accepted them after a subscription had
+    reached it, while nothing was broken, and not in the last seconds of the recording."""
     publishers = [server] if "PUB" in facts.hosts[server].sockets else facts.servers
     since = min(map(facts.subscribed_since, publishers)) + POLL_SECONDS / 2
     served_calls = facts.answered_calls(server, since, facts.now - 2 * POLL_SECONDS)
@@ -126,7 +134,7 @@ def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCal
 
 def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | None:
     """Conclude if a server accepts messages and does not publish them. If the bots' messages are published and only the
-    check's are not, the server took those for repetitions."""
+    check's are not, the server has taken the check's copies for repetitions, which is no fault."""
     calls = _calls_to_publish(facts, server, purpose)
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
@@ -159,7 +167,10 @@ def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
-    """Judge that a direct message is published on its recipient's topic, and one to an unknown user is refused."""
+    """Judge that a direct message is published on its recipient's topic, and one to an unknown user is refused.
+
+    The check has sent these as `FRIEND`: to `PERSON`, who has logged in, and to `NOBODY`, who has not.
+    """
     to_known_user = _direct_messages(facts, PERSON)
     to_unknown_user = _direct_messages(facts, NOBODY)
     failure = _refuses_direct(facts, to_known_user) or worst(
@@ -232,6 +243,7 @@ def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
 
 def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
+    # A server may publish a channel on a topic with another name, so the topics of the check's messages count too.
     topics = set(facts.channels)
     for call in facts.marked_posts()[:20]:
         topics.update(publication.wire.topic for publication in facts.publications_of(call))
@@ -406,7 +418,8 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
     """Ask a question if a bot's cycles do not look like bursts, but nothing proves them wrong.
 
-    A bot may ask for the list before every message. Then only a change of the channel shows where a cycle ends.
+    `series` has the numbers of messages between two requests for the list, and `runs` those between two changes of the
+    channel. A short series proves nothing, because a bot may ask for the list before every message.
     """
     calls = _posts_before_first_fault(facts, name)
     turns = facts.calls_of_bot(name, "list", "publish", until=facts.first_fault_time)
@@ -423,7 +436,8 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
 
 
 def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
-    """Conclude if a bot has exited or fallen silent. It is to blame only if it had got its replies."""
+    """Conclude if a bot has exited or fallen silent. It is to blame only if it had got its replies; a missing reply is
+    a question that points to the servers."""
     calls = facts.bots[name]
     if all(call.reply for call in calls[-CASES_MIN:]):
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)

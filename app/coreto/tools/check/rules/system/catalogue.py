@@ -1,4 +1,9 @@
-"""The list of rules about a group's whole system, P1 to P35."""
+"""The list of rules about a group's whole system, P1 to P35.
+
+Each entry has a rule's texts, and names the function that judges it. `rules.rule.Rule` explains the fields. The strings
+in `demands` are keys of an edition's file. Those in `findings` and `contradicted_by` are codes of the tap's findings,
+and `planted_defect` names a faulty system that the tests build.
+"""
 
 from __future__ import annotations
 

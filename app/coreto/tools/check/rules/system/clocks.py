@@ -5,8 +5,9 @@ program may overtake each other. So the rules compare *pairs* of messages of whi
 earlier (see `causality`), and a rule counts as broken only if many pairs of one program break it. The check's own
 requests, known by their mark, have clock values far ahead, which shows which programs adopt them.
 
-The rules are P21 (`has_clock`), P22 (`increments_clock`) and P23 (`takes_maximum`). `needs` names the rule whose
-failure would explain a missing verdict; P9 is the one about the format of messages.
+The rules are P21 (`has_clock`), P22 (`increments_clock`) and P23 (`takes_maximum`); `rule.py` explains their results.
+`needs` names the rule whose failure would explain a missing verdict; P9 is the one about the format of messages. A
+*post* is the publication of a chat message.
 """
 
 from __future__ import annotations

@@ -1,10 +1,14 @@
 """Rules about what a group's servers keep in their files: storage, separate files, and replication.
 
 The check cannot parse the group's files. So it sends logins, channels and messages that each contain a mark, and scans
-the files for these. A file may be caught half written (*torn*), so a mark counts as missing only if no scan found it. A
-typical run:
+the files for these (see `stored_data`). A file may be caught half written (*torn*), so a mark counts as missing only if
+no scan found it. A typical run:
 
-    marks are sent, scan, an outage of one server, scan, all are stopped, scan, the rerun
+    marks are sent, scan, an outage of one server, scan, all are stopped, scan, all are restarted (the rerun), scan
+
+The rules are P11 (`stores_names`), P12 (`has_own_files`), P20 (`stores_messages`), P31 (`replicates`) and P32
+(`catches_up`). `rule.py` explains the results, and the helpers that "conclude if" or return None. The other rules in
+`needs` are P4 (the servers answer), P5 (logins), P14 (messages are published) and P19 (bots keep sending).
 """
 
 from __future__ import annotations
@@ -73,8 +77,11 @@ def _mark_count(texts: Iterable[str]) -> int:
 
 
 def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overtaken: bool = False) -> Conclusion:
-    """Conclude from something that is in no file, unless it could be somewhere that the check cannot read.
-    `is_overtaken`: what the server got later is in its files, so this is in no buffer."""
+    """Judge data that no scan has found: wrong, but a question if it could be where the check cannot read it, such as
+    in a database, an encrypted file or a buffer.
+
+    `is_overtaken`: data that the server got later is in its files, so this data is not just waiting in a buffer.
+    """
     for entry in facts.exits:
         if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.fatal_request(entry):
             sentence += " " + _(
@@ -104,8 +111,11 @@ def _may_hide_data(file: StoredFile, changed_paths: Collection[str]) -> bool:
 
 
 def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, list[ClientCall]]:
-    """Return the calls that each server took. If servers write only when they are asked to stop, the one that the check
-    killed had no chance."""
+    """Return these calls by the server that answered them.
+
+    Some servers write their files only when they are asked to stop, which shows in marks that appear only then. The
+    server that the check killed had no such chance, and is then left out.
+    """
     call_set = set(calls)
     early_marks = {call.mark for call in call_set if call.time < facts.first_fault_time}
     stop = facts.time_of_first("stop")
@@ -120,7 +130,10 @@ def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, lis
 
 
 def stores_names(facts: Facts) -> Conclusion:
-    """Judge that logins and channels are written to a file in a volume, and are still there after a restart."""
+    """Judge that logins and channels are written to a file in a volume, and are still there after a restart.
+
+    The helpers `_files_with_*` return the files that have the names, or else a `Conclusion` that says why none do.
+    """
     forgotten = worst([_forgets_on_restart(facts, "login"), _forgets_on_restart(facts, "create")])
     reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads_channels(facts, rerun))]
     results = [_files_with_names(facts, "login"), _files_with_channels(facts, reloads)]
@@ -138,8 +151,8 @@ def stores_names(facts: Facts) -> Conclusion:
 
 
 def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
-    """Return the files that have the channels, or why there are none. If every server lists its channels after its
-    rerun, what the files leave open is no question."""
+    """Return the files that have the channels, or why there are none. If the files leave that open, but every server
+    lists its channels after the rerun, they must have been stored: return no files, and no question."""
     result = _files_with_names(facts, "create")
     is_open = isinstance(result, Conclusion) and result.result == "no verdict"
     return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
@@ -165,17 +178,20 @@ def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
         name=expected[0].call.channel,
     )
     if facts.meaning.is_refusal(replies[-1].wire) or facts.has_other_status(replies[-1]):
-        return question(sentence, expected[0].later_list, replies[-1])  # it may only lack a session
+        # The reply may only be a refusal, because the restart has ended the user's session.
+        return question(sentence, expected[0].later_list, replies[-1])
     return wrong(sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"))
 
 
 def _files_with_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
-    """Return the files that have the logins, or the channels; or why there are none. A name in a stored message does
-    not count, so only the scans before a name's first use in a message do.
+    """Return the files that have the logins, or the channels; or why there are none.
 
-    create qz01, login qz02, scan: {qz02}, publish to qz01, scan: {qz01, qz02}
+    A stored chat message has the name of its channel too, which must not count. So only the scans before a name's first
+    use in a message do. In this example, the server stores no channels:
 
-    The later login has overtaken the channel. So the channel waited in no buffer, and only the message stored it.
+        create qz01, login qz02, scan finds {qz02}, publish to qz01, scan finds {qz01, qz02}
+
+    The later login has *overtaken* the channel. So the channel waited in no buffer, and only the message stored it.
     """
     calls = marked_name_calls(facts, purpose)
     if not calls:
@@ -210,8 +226,9 @@ def _name_not_stored(facts: Facts, server: str, call: ClientCall, *, is_overtake
 
 
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
-    """Conclude if the check's last channel was saved, but not the login just after it. Then earlier logins reached the
-    file only along with something else. A server that saves by a timer has neither."""
+    """Conclude if the check's last channel was saved, but not the login just after it. The server then does not save on
+    a login: earlier ones reached the file only along with another write. A server that saves by a timer has saved
+    neither of the two, and is not accused."""
     server = rerun.name
     stored_texts = texts_found_in(disk_scans(facts))
     calls = [
@@ -234,7 +251,8 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 
 def _files_with_bot_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
-    """Without names of the check's own, a file must have a bot's name, and no message."""
+    """Like `_files_with_names`, if the check could not register names of its own, and must look for the bots'. Such a
+    name counts only if no chat message has it, or if it is in a file without messages."""
     first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
     calls = [call for call in facts.calls_for(purpose, first_scan_time) if call.is_accepted and not call.mark]
     bot_names = {call.user or call.channel for call in calls} - {""}
@@ -403,7 +421,8 @@ def has_own_files(facts: Facts) -> Conclusion:
 
 
 def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
-    """Return the marks that another server stored while this one was at work and nothing was broken."""
+    """Return the check's writes that this server should have a copy of: another server stored them, and they were sent
+    while this one was at work, before the first fault."""
     served_calls = facts.answered_calls(server)
     # A server that has answered a few requests has had the time to connect to the others.
     since = served_calls[min(CASES_MIN, len(served_calls) - 1)].request.time if served_calls else NEVER
@@ -451,7 +470,7 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
     has_waited = any(
         scan.time - expected[-1].time > SETTLE_SECONDS for scan in disk_scans(facts, server, until=restart)
     )
-    # Its files had no mark while it ran.
+    # A server whose files had no mark while it ran writes only when it stops, so its later scans count too.
     is_buffered = not _mark_count(stored_by(facts, server, until=facts.first_fault_time))
     missing = unstored_calls(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:

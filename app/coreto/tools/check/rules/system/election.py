@@ -1,13 +1,13 @@
 """Rules about the election of the coordinator in a group's system, and its announcement.
 
 The check kills the server that seems to coordinate, and restarts it later. Who coordinates shows in two ways: in
-*claims*, messages that name a coordinator, of which *announcements* are the published ones; and in whom the servers ask
-for the time. A server must ask once every `sync_messages` client messages, so the work that it has done tells whether
-it had the occasion.
+*claims*, messages that name a coordinator, of which *announcements* are the published ones; and in which server the
+others ask for the time. A server must ask once every `sync_messages` client messages, and may notice a dead coordinator
+only then. So a server is accused only if it has answered enough requests to have had that occasion.
 
-A `question` is no verdict. Its `needs` name the rules of `catalogue.py` whose failure would explain that: P13 and P14
-(servers can publish), P25 (the reference lists only live servers), P27 (servers ask for the time), P28 (survivors
-elect) and P29 (the coordinator is announced).
+The rules are P28 (`elects`), P29 (`announces`) and P30 (`keeps_one_coordinator`). `rule.py` explains the results, and
+the helpers that "conclude if" or return None. The other rules in `needs` are P3 (enough servers run), P13 and P14
+(servers can publish), P25 (the reference lists only live servers) and P27 (servers ask for the time).
 """
 
 from __future__ import annotations
@@ -35,9 +35,11 @@ from coreto.tools.check.system.steps import OUTAGE_SECONDS, SETTLE_SECONDS, SHOR
 from coreto.tools.check.system.timeline import Outage
 
 TOPIC = "servers"
-"""The topic that the assignment demands. A correction may name another one; that only says where to look."""
+"""The topic on which the assignment demands the announcements. A correction of the reading may name another topic. The
+check then finds the announcements there, but they are still on the wrong one."""
 CHANGES_MAX = 10
-"""More changes of the coordinator than this, beyond those of a start, are no race."""
+"""The coordinator may change this often without any fault, plus once for each server that starts. More changes are not
+explained by a race."""
 
 
 def _cannot_announce() -> Conclusion:
@@ -159,7 +161,8 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
     )
     if not _survivors_had_time(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
         return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
-    # The winner of an election would be asked for the time, as the dead one was.
+    # Messages that were not understood may have been an election. So may the calls to one, unless the servers asked for
+    # the time before: they would then ask the winner too, and that would have shown it.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
     unclear_messages = {*facts.unrecognised_peer_messages, *(() if used_to_ask else facts.election_calls)}
     answered = [
@@ -323,6 +326,7 @@ def _keeps_changing(facts: Facts) -> Conclusion | None:
 
 
 def _self_announcements(facts: Facts, since: float, until: float) -> list[CoordinatorClaim]:
+    """Return the announcements in which a server names itself."""
     return [claim for claim in facts.announcements_between(since, until) if claim.server == claim.message.author]
 
 
@@ -339,8 +343,10 @@ def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Con
 
 
 def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Conclude if the servers still form a chain after a return and its last announcement. The two requests must take
-    turns: C→B and then B→A may be a change of the coordinator, but C→B, B→A, C→B is none."""
+    """Conclude if, after a server's return and the last announcement, C asks B for the time while B asks A.
+
+    The two requests must take turns. C→B and then B→A may be a change of the coordinator, but C→B, B→A, C→B is not.
+    """
     until = outage.next_fault_time
     since = max([outage.until, *(claim.message.time for claim in facts.announcements_between(outage.until, until))])
     exchanges = facts.time_exchanges(since, until)[-4 * len(facts.servers) :]

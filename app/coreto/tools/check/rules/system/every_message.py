@@ -1,7 +1,9 @@
-"""What the rules share that demand something of every message of a system: a format, a timestamp, a logical clock.
+"""Helpers for the rules that demand something of every message of a system: a format (P9), a timestamp (P10), and a
+logical clock (P21).
 
-Messages that are `demanded` (see `MessageScope`) are wrong without the field. For `ambiguous` ones the assignment is
-unclear, so they only differ. `signals`, such as a worker's READY, have no room for a field.
+`MessageScope` sorts the messages into three groups. A `demanded` message without the field is wrong. For an `ambiguous`
+one the assignment is unclear, so the result is only "differs". `signals`, such as a worker's READY, have no room for a
+field, and are not judged. An `ok` lists what it has left out in `unexamined_parts`.
 """
 
 from __future__ import annotations
@@ -25,8 +27,12 @@ def examples(facts: Facts, messages: list[Message]) -> list[Message]:
 
 
 def fully_decoded(messages: list[Message]) -> list[Message]:
-    """Return the messages of which every field is known. Now and then, the bytes of one binary format happen to be a
-    value of another. So a rare format proves nothing, and neither does a body that the usual format reads too."""
+    """Return the messages of which every field is known, so that a field that was not found is really absent.
+
+    Now and then, the bytes of one binary format happen to be a valid value of another, and are misread. So a message in
+    another format than the usual one is left out if that format is rare, or if the usual format can read it too. JSON
+    is always accepted.
+    """
     formats = Counter(message.wire.format for message in messages)
     usual_format = max(formats, key=formats.__getitem__, default="")
 

@@ -1,11 +1,16 @@
-"""Applies every rule to the facts of a group's system, and then the principles that hold for all rules.
+"""Applies every rule to the facts of a group's system, and then adjusts each conclusion by principles common to all.
 
-- A guess neither accuses nor approves: a verdict stands only if it is the same without the guessed rows of the reading.
-- What the check itself did is never charged to the group.
-- An `ok` that a finding of the tap contradicts is a question.
-- A question shows its evidence, and names its first cause. One cause, such as a crash, gives one question.
-- An `ok` says how many cases it examined, and what it left out.
-- A correction by the group says where to look. It cannot turn a `wrong` into points.
+The check infers what a group's messages mean, and can be mistaken. Where it may be, a result becomes a *question*: "no
+verdict", which the teacher decides.
+
+- A result stands only if it is the same without the guessed rows of the reading (`_resting_on_guess`).
+- A `wrong` for a missing message becomes a question if the check itself may have caused that, or the capture has gaps
+  (`_unless_excused`).
+- An `ok` becomes a question if a finding of the tap contradicts it (`_unless_contradicted`).
+- A group's own correction of the reading cannot turn a `wrong` into points (`_overturned_by_the_group`).
+- A question shows its evidence (`_with_evidence`). If another rule's failure explains it, it becomes "not reached", so
+  that one cause, such as a crash, gives only one question (`_with_first_causes`).
+- An `ok` says how many cases it examined, and what it left out (`_with_coverage`).
 """
 
 from __future__ import annotations
@@ -27,10 +32,10 @@ from coreto.tools.compose.plan import VISITOR
 CAPTURE_GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
 """The tap's reasons for unread connections that may have carried ZeroMQ messages."""
 GUESSES_TRIED = 8
-"""To find the guess on which a verdict rests, so many are left out one at a time."""
+"""To find the guess on which a verdict rests, up to this many guessed rows are left out, one at a time."""
 EXAMPLES_MAX = 3
 DEMANDS_WITHOUT_STEPS = ("members", "printing")
-"""Demands that any record shows, also one that was made without them."""
+"""Demands that can be judged from any record, also from one that was made for an edition without them."""
 
 
 def conclusions(
@@ -74,8 +79,11 @@ def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> 
 
 
 def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Let a question depend on P1 if a crash explains it: it names the dead program, or it lacks something that this
-    program should have sent. A dead bot explains nothing of that kind while other bots work."""
+    """Let a question depend on P1, the rule that no container crashes, if a crash explains it.
+
+    That is so if the question names the crashed program, or if it is about something that was never seen. A crashed bot
+    does not explain the latter while other bots work.
+    """
     if conclusion.result != "no verdict" or not facts.crashed_containers or conclusion.rows or rule.number == "P1":
         return conclusion
     is_named = not facts.crashed_containers.isdisjoint(
@@ -104,13 +112,14 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
 
 
 def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> list[MeaningRow]:
-    """Return the guessed rows that could instead have a meaning which the rule looks for, and which no row has."""
+    """Return the guessed rows that may be the very messages that a rule did not find. For example, the rule looks for
+    heartbeats, no row has that meaning, and a row that was guessed to be "time" could have it."""
     missing = set(rule.purposes) - {row.meaning for row in reading}
     return [row for row in reading if row.basis == "guessed" and missing.intersection(row.choices)]
 
 
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
-    """Apply one rule, and weaken its result where the evidence does not carry it."""
+    """Apply one rule, and weaken its result where the evidence is not sufficient."""
     if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
         return question(_("The record was made without this demand. Run the check again."))
     conclusion = rule.judge(facts)
@@ -158,8 +167,8 @@ def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
 
 
 def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Turn an `ok` into a question if a finding of the tap contradicts it. A finding that is only inferred may be a
-    race, so it counts only if it is frequent."""
+    """Turn an `ok` into a question if a finding of the tap contradicts it. A finding that the tap has only inferred may
+    be due to a race, so it counts only if it is frequent."""
     for finding in findings_about_group(facts):
         if (
             finding.code in rule.contradicted_by
@@ -192,7 +201,7 @@ def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, readi
 def _with_work_of_survivors(
     conclusion: Conclusion, facts: Facts, rows: Sequence[MeaningRow], outage: Outage
 ) -> Conclusion:
-    """A question about an outage is answered by what the other servers sent and printed after the death."""
+    """Give a question about an outage its evidence: what the other servers sent and printed after the kill."""
     first_messages = (
         next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows
     )
@@ -263,7 +272,8 @@ def findings_about_group(facts: Facts) -> list[FindingSummary]:
 
 
 def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[FindingSummary]:
-    """Return the tap's findings that explain a verdict. The rule about an outage may cite those from the outage."""
+    """Return the tap's findings that explain a verdict. Findings from the time of a fault count only for the rule about
+    availability, which judges just that time."""
     if conclusion.result in ("ok", "not reached"):
         return []
     findings = findings_about_group(facts)
@@ -279,6 +289,7 @@ def _is_about(rule: SystemRule, finding: FindingSummary, facts: Facts) -> bool:
     roles = {facts.hosts[name].role for name in finding.names if name in facts.hosts}
     if rule.about_roles == ("server",) and not roles.isdisjoint(("client", "broker", "reference")):
         return False
+    # A finding between servers alone says nothing about a rule that concerns the clients' requests.
     if "client" in rule.about_roles and roles == {"server"} and len(set(finding.names) & set(facts.servers)) > 1:
         return False
     return not rule.about_roles or not roles.isdisjoint(rule.about_roles)

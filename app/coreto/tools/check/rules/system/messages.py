@@ -1,8 +1,10 @@
-"""Rules about a student group's containers, and about the form of their messages.
+"""Rules about a student group's containers (P1 to P3, P35), and about the form of their messages (P8 to P10).
 
-In `needs`, P1 is that no container crashes, P5 the login, P14 and P15 the publication of channel and direct messages.
+An edition with *fixed names* prescribes the names of services and fields, and the *envelope* `{service, data}` around
+them. A message is *transparent* if all of it was decoded, so that a field that was not found is really absent.
 
-An edition with *fixed names* prescribes the names of services and fields.
+`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P1 is that no container
+crashes, P5 the login, and P14 and P15 the publication of channel and direct messages.
 """
 
 from __future__ import annotations
@@ -40,6 +42,7 @@ REQUEST_FIELDS = {
     "rank": ("user",),
     "heartbeat": ("user",),
 }
+"""The fields that a request for each service needs."""
 REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("status",)) | {
     "users": ("users",),
     "channels": ("users", "channels"),  # the assignment says `users`, evidently by mistake
@@ -49,9 +52,10 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
 """A reply needs one of these fields."""
 CRASH_LINES = 6
 UNKNOWN_FORMAT_ONE_IN = 10
-"""One message in so many may be of an uncertain format, since short bodies are easily misread."""
+"""One message in this many may have an uncertain format without causing a question: short bodies are easily misread."""
 MOMENT_SECONDS = 2.0
-"""Time is cut into moments of this length. A timestamp with seconds cannot rightly stay the same over several."""
+"""To find a frozen timestamp, time is cut into *moments* of this length. A timestamp that counts seconds must change
+from one to the next."""
 
 
 def starts(facts: Facts) -> Conclusion:
@@ -67,7 +71,8 @@ def starts(facts: Facts) -> Conclusion:
 
 
 def _describe_crashes(facts: Facts) -> Conclusion:
-    """Show the error of each container that crashed. Replicas that printed the same share their lines."""
+    """Return a question that shows the error of each container that crashed. It is no `wrong`, because the check's own
+    limits may be the cause. Replicas that printed the same lines are shown once."""
     first = facts.crashes[0]
     sentence = _(
         "{name} exited with status {status} before any fault. The cause may be in the project, or in the check's "
@@ -223,6 +228,7 @@ def _expected_service(facts: Facts, request: Message, used_services: set[tuple[s
     expected_service = SERVICES.get(facts.purpose(request), "")
     if sent_service in SERVICES.values():
         return sent_service
+    # The reason "first" marks a server's first request to the reference, which must be the one for its rank.
     is_further = request.receiver == facts.reference and facts.meaning.reason(request.wire) != "first"
     is_addition = is_further and not says("list" if expected_service == "list" else "heartbeat", sent_service)
     return "" if (request.sender, expected_service) in used_services or is_addition else expected_service
@@ -278,7 +284,6 @@ def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
     if len(texts) >= CASES_MIN:
         return texts
     protobuf = [message for message in messages if message.wire.format == "protobuf"]
-    # Many short bodies of any format are valid Protobuf, so it counts only if most messages are.
     return protobuf if len(protobuf) > total / 2 else []
 
 
@@ -318,7 +323,8 @@ def _lacks_time(message: Message) -> bool:
 
 
 def _precise_times(message: Message) -> frozenset[object]:
-    """Return what could be a time, unless one is without seconds: such a time may just be equal to another."""
+    """Return the values in a message that could be a time. Return none if one has no seconds, such as `12:30`: two such
+    times may rightly be equal."""
     times = frozenset(
         leaf.value for leaf in message.leaves if message.may_be_time(leaf) and not isinstance(leaf.value, list | dict)
     )

@@ -1,6 +1,9 @@
-"""Rules about the reference of a group's system: its ranks, the heartbeats that it gets, and its list of servers.
+"""Rules about the reference of a group's system: its ranks (P24), its list of servers (P25), and the heartbeats that it
+gets (P26).
 
-A message is *transparent* if all of it was decoded, so that a field that was not found is really absent.
+A message is *transparent* if all of it was decoded, so that a field that was not found is really absent. `rule.py`
+explains the results, and the helpers that "conclude if" or return None. The other rules in `needs` are P3 (enough
+servers run) and P4 (the servers answer).
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from coreto.tools.check.system.timeline import Outage
 
 
 def _without_reference(facts: Facts) -> Conclusion:
-    """A reference that does not exist gives no ranks, keeps no list, and receives no heartbeats."""
+    """Judge a system in which no reference was recognised: wrong, unless a container of unknown role may be it."""
     if not facts.servers:
         return question(_("No server was recognised."))
     sentence = _("No container is a reference: the servers ask none.")
@@ -79,7 +82,7 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
         and len(facts.ranks) == len(facts.servers) - 1
         and 1 in facts.ranks.values()
     ):
-        return None  # Protobuf leaves out a rank of 0
+        return None  # all others have ranks, among them 1, so this one probably has 0, which Protobuf leaves out
     if all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in replies):
         return wrong(_("No reply of the reference to {name} has a rank.", name=server), requests[0], replies[0])
     return question(_("No rank of {name} was recognised.", name=server), requests[0], replies[0])
@@ -155,11 +158,13 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
 def judge_interval(
     facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
-    """Conclude if a server does not send something every `demanded_interval` messages. Groups disagree on which
-    messages count, and on whether the last one does, so this counts the fewest.
+    """Conclude if a server does not send `messages` once every `demanded_interval` client messages. This serves for
+    heartbeats, and for requests for the time.
 
-    Each interval between two of `messages` is counted in all client `requests`, and in `publications` alone. Three
-    faults are looked for: a timer instead of a count, a usual interval that is too long, and one very long gap.
+    Groups disagree on whether all requests count, or only those to publish, and on whether the last one does. So each
+    interval is counted both ways, in `requests` and in `publications`, and is wrong only if even the smaller count is
+    too high by more than 1. Three faults are looked for: a timer instead of a count, a usual interval that is too long,
+    and one very long gap.
     """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
@@ -220,7 +225,7 @@ def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
 
 
 def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: float) -> Conclusion | None:
-    """Judge the work that a server did after its last heartbeat."""
+    """Conclude if a server answered many requests after its last heartbeat, and sent no further one until `end`."""
     demanded_interval = facts.edition.numbers.heartbeat_messages
     since = heartbeats[-1].time if heartbeats else 0.0
     served_calls = facts.answered_calls(server, since, end)
@@ -236,6 +241,7 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
     )
     requests = [request for request in facts.requests_to_reference[server] if request.time < end - 1]
     is_overdue = seconds > _overdue_seconds(facts, server, heartbeats)
+    # A server that still waits for a reply of the reference cannot send, so it is accused only if it got them all.
     if is_overdue and len(facts.replies_to(requests)) == len(requests):
         unread = [
             message
@@ -247,7 +253,11 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
 
 
 def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:
-    """Return the seconds after which a heartbeat is overdue. One that goes by a timer may still come."""
+    """Return the seconds of silence after which a heartbeat is overdue.
+
+    A server that goes by a timer may still send it, and gets the most time. One that has kept to the demanded number of
+    messages gets less, and one that must count messages but never sent a heartbeat gets none.
+    """
     demanded_interval = facts.edition.numbers.heartbeat_messages
     if demanded_interval and not facts.heartbeats(server):
         return 0.0

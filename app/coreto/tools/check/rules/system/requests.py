@@ -1,7 +1,12 @@
-"""Rules about what the clients of a group's system ask for: replies, logins, and the lists of channels and users.
+"""Rules about what the clients of a group's system ask for: replies (P4), logins (P5), and the lists of channels (P6)
+and users (P7).
 
-The check sends requests too, as the user `PERSON`; those with a mark are its own. A *call* is a request with its reply
-as the client saw them, and a *served call* is the same as a server saw them.
+A *call* is a request with its reply as the client saw them, and a *served call* is the same as a server saw them. The
+check sends requests too, from the container `VISITOR`: copies of the bots' requests with a mark, and in an edition with
+fixed names also as the user `PERSON`.
+
+`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P8 is that requests have
+the assignment's names, and P18 that bots create channels.
 """
 
 from __future__ import annotations
@@ -147,6 +152,7 @@ def lists_channels(facts: Facts) -> Conclusion:
 
 
 def _refuses_channels(facts: Facts) -> Conclusion | None:
+    """Conclude if the servers refused every request to create a channel, also a bot's for a name that is in no list."""
     calls = facts.calls_for("create", facts.first_fault_time)
     calls_for_new_channels = [
         call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels

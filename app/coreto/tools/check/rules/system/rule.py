@@ -9,8 +9,11 @@ A rule is a function from the `Facts` of a run to a `Conclusion`. The results ar
     no verdict  a question for the teacher: the check could not be sure
 
 In a question, `needs` names the rules whose failure would explain it. In a `wrong`, `unless` holds messages that were
-not understood, which turn it into a question. A helper that returns `None` has found nothing, so `a() or b()` gives the
-first finding.
+not understood, which turn it into a question.
+
+A rule is made of helpers that each look for one kind of failure. "Conclude if" in a docstring means that the helper
+returns a `Conclusion` if it finds that failure, and else None. So `a() or b()` gives the first finding, and `worst` the
+gravest.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ from coreto.tools.check.rules.rule import Result, Rule
 from coreto.tools.check.system.facts import Facts
 
 CASES_MIN = 3
-"""What happens at least this often is systematic, and no race."""
+"""Something that happens at least this often is taken to be systematic, and not the chance result of a race."""
 NAMES_SHOWN = 6
 
 _WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
@@ -38,7 +41,7 @@ class Conclusion(NamedTuple):
     messages: Sequence[Message | None] = ()
     lines: Sequence[str] = ()
     time: float | None = None
-    """Its moment, if that is not the time of the last message."""
+    """When it happened, if that is not the time of the last message."""
     needs: Sequence[str] = ()
     """For no verdict: the rules that demand what was missing. If one of them is broken, it is named as the cause."""
     fix: str = ""
@@ -56,7 +59,7 @@ class Conclusion(NamedTuple):
 
 
 SystemRule = Rule[Callable[[Facts], Conclusion]]
-"""Its first demand gives it its part of the assignment."""
+"""A rule about a system. A report lists it under the part of the assignment that has its first demand."""
 
 
 def ok(sentence: str, *messages: Message | None, cases: int = 1) -> Conclusion:
@@ -92,8 +95,8 @@ def too_few_servers() -> Conclusion:
 
 
 def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
-    """Return the gravest of several conclusions, so that what one program does hides nothing of another. If all
-    are ok, it covers the cases of all."""
+    """Return the gravest of several conclusions, such as one for each server; None if there is none. If all are ok, the
+    result has the sum of their cases."""
     conclusions = [conclusion for conclusion in candidates if conclusion]
     gravest = min(conclusions, key=lambda conclusion: _WORST_FIRST.index(conclusion.result), default=None)
     if gravest is None or gravest.result != "ok":
@@ -126,8 +129,8 @@ def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[s
 
 
 def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
-    """Return why a missing program may exist after all, or None if every container is accounted for. A bot that
-    crashed is none of the programs that rules look for."""
+    """Return a question if a program that a rule did not find may exist after all: a container has no known role, or
+    has crashed. Return None if there is no such container. Bots do not count, since no rule looks for one this way."""
     crashed = {entry.name for entry in facts.crashes}
     silent = sorted(
         name for name in {*facts.containers_without_role, *crashed} if facts.presumed_role(name) != "client"

@@ -1,4 +1,12 @@
-"""Rules about what a group's programs print. They read the containers' logs, as `docker compose up` shows them."""
+"""Rules about what a group's programs print: the publications that a bot receives (P17), and every message (P34).
+
+They read the containers' logs, as `docker compose up` shows them. `printed_messages` searches these, and returns
+`Printout`s: the messages that are in a log, and those that are missing. The check's own messages are found by their
+marks.
+
+`rule.py` explains the results, and the helpers that "conclude if" or return None. The rules in `needs` are P3 (enough
+bots run), P4 (the servers answer), and P13, P14 and P16 (publications reach the bots).
+"""
 
 from __future__ import annotations
 
@@ -81,7 +89,8 @@ def _prints_for_others(facts: Facts, name: str) -> bool:
 
 
 def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Conclude if no printed publication has its channel and two times."""
+    """Conclude if no printed publication has its channel and two times, of sending and of receipt. They are looked for
+    in the line with its mark, or near that line if a publication takes several."""
     lines = [entry.text for entry in facts.log(printout.name)]
     sent_marks = {call.mark for call in facts.calls_for("publish")}
     marks_by_line = [sent_marks.intersection(MARK.findall(line)) for line in lines]

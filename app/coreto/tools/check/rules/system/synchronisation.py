@@ -1,7 +1,11 @@
-"""The rule that a group's servers synchronise their physical clocks with the coordinator.
+"""Rule P27: a group's servers synchronise their physical clocks with the coordinator.
 
-A server must ask for the time once every `sync_messages` client messages. To see whether the answer is used, the check
-changes the coordinator's replies on the wire to a later time.
+Each *follower*, a server that is not the coordinator, must ask for the time once every `sync_messages` client messages.
+That is judged in `facts.synchronised_span`, the time without faults in which the most servers did so. To see whether
+the answer is used, the check changes the coordinator's replies on the wire to a later time (see `time_shift`).
+
+`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P4 is that the servers
+answer requests.
 """
 
 from __future__ import annotations
@@ -44,6 +48,7 @@ def asks_for_time(facts: Facts) -> Conclusion:
 
 
 def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
+    """Conclude if no request for the time got a successful reply that may contain a time."""
     replies = facts.replies_to(requests)
     successes = [reply for reply in replies if not facts.meaning.is_refusal(reply.wire)]
     if any(not reply.is_transparent or any(map(reply.may_be_time, reply.leaves)) for reply in successes):
@@ -55,7 +60,8 @@ def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
 
 
 def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Ask a question if every reply may be a refusal in unknown words, whose only time is its timestamp."""
+    """Ask a question if every reply may be a refusal in unknown words: it has an unusual status, and at most one time,
+    which may be just its timestamp."""
     replies = facts.replies_to(requests)
     if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
         return question(_("It is not certain that this reply has the coordinator's time."), requests[-1], replies[-1])
@@ -63,6 +69,7 @@ def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion
 
 
 def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusion | None:
+    """Conclude if a request for the time went through the broker, and reached another server than the coordinator."""
     coordinator = facts.coordinator(facts.synchronised_span[1])
     for request in requests:
         if request.sender != request.author and request.receiver != coordinator:
@@ -77,6 +84,11 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
 
 
 def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
+    """Conclude if a follower never asks for the time, asks too rarely, or stops asking.
+
+    A server that stops may have become the coordinator itself. So that is wrong only if it had kept to the demanded
+    interval before, or if no election followed its last request.
+    """
     demanded_interval = facts.edition.numbers.sync_messages or 1
     span = facts.synchronised_span
     coordinator = facts.coordinator(span[1])
@@ -187,7 +199,8 @@ def _never_asks(facts: Facts) -> Conclusion:
 def _recurring_unread(facts: Facts) -> list[Message]:
     """Return the messages between servers that were not understood, if they could be the requests for the time.
 
-    What is sent only when a server starts or dies is no request that recurs every few messages.
+    They must be more than the servers, and come after the start and before the first fault. A message that is sent only
+    when a server starts or dies is no request that recurs every few client messages.
     """
     since = facts.start_time + QUIET_SECONDS / 3
     unread = [message for message in facts.unrecognised_peer_messages if since < message.time < facts.first_fault_time]
