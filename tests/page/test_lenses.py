@@ -334,8 +334,11 @@ def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
         press(page, "d")
-        expect(page.locator("[data-server=s1] .text")).to_contain_text(["new channel", "message", "has read"])
-        expect(page.locator("[data-server=s1] .text", has_text="has read")).to_have_count(1)  # at the commit line
+        expect(page.locator("[data-server=s1] .text")).to_contain_text(["new channel", "message"])
+        expect(page.locator(".log-grid")).not_to_contain_text("has read")
+        expect(page.locator("thead .folded")).to_have_text(["+1", "+1", "+9"])  # a new client, and ten that have read
+        shown = log_on_screen(page)
+        assert shown["line"] == shown["commit"]
         page.get_by_role("button", name="Older entries").click()
         expect(page.locator("[data-server=s1] .who").first).to_have_text("noop")
         page.get_by_role("button", name="Newer entries").click()

@@ -119,7 +119,7 @@ def log_on_screen(page):
         const rows = all(document, ".log-grid tbody tr").map((row) => [row.dataset.server, stored(row)]);
         return {
             commit: number(document.querySelector(".commit")),
-            line: number(document.querySelector("thead th.line")),
+            line: all(document, "thead th.line, thead th.line .folded").map(number).reduce((sum, one) => sum + one),
             rows: Object.fromEntries(rows.map(([name, entries]) => [name, Object.fromEntries(entries)])),
             disks: Object.fromEntries(all(document, ".count").map((cell) => [cell.dataset.index, number(cell)])),
         };

@@ -362,6 +362,7 @@ def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(ro
 
 def test_teacher_in_a_low_window_reaches_the_input_and_gets_tables(room, window):
     prof = window(room[0].address, LOW, before=NO_STORAGE)
+    prof.page.click(".tab-menu > button")
     prof.page.click("[data-tab=chat]")
     prof.enter("prof").say("a janela é baixa")
     field = prof.page.locator(".chat-composer textarea")

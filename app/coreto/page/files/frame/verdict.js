@@ -35,11 +35,12 @@ function verdictNow() {
   return { colour, sign, condition, line: hasParts && level !== "violated" ? summarySentence() : "" };
 }
 
-/** The whole line, or its part before the colon, or nothing. @param {string} line @param {number} room in rem */
+/** The whole line, or its part before the colon, in bold if that fits; or nothing. @param {string} line @param {number} room in rem */
 function fitted(line, room) {
   const [, head, rest] = /^(.*?)(: .*?)?\.?$/s.exec(line) ?? [];
   const left = room - widthOf(head, 650);
-  return head && left >= 0 && html`<span class="line"><b>${head}</b>${rest && widthOf(rest) <= left && rest}</span>`;
+  if (left < 0) return widthOf(head) <= room && html`<span class="line">${head}</span>`;
+  return head && html`<span class="line"><b>${head}</b>${rest && widthOf(rest) <= left && rest}</span>`;
 }
 
 export function Verdict() {

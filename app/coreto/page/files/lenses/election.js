@@ -7,9 +7,10 @@ import { html, useState } from "../base/view.js";
 import { Letter, LogTiles, Wires } from "../board/drawing.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
+import { isCramped, isPhone, lensSize } from "../frame/lens-size.js";
 import { addTab } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
-import { isStale, statusSentence } from "../frame/status.js";
+import { isStale, summarySentence } from "../frame/status.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { ANNOUNCEMENT, PRE_VOTE, ballotOf, beginningOf, electionUpTo, exchangeOf, isConcluded, phaseMarks, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
@@ -28,6 +29,7 @@ import { BullySandbox, bullySteps, isBullyShown, showBully } from "./bully.js";
 const RING_SECONDS_MIN = 2;
 const ROOMY_MAX = 5; // more servers get smaller rings
 const ON_BOARD_MAX = 3; // more servers have speech bubbles instead of logs and messages
+const LOW_BOARD_REM = { width: 60, height: 26 }; // a cramped lens of this size still has room for the board
 const LINKS = [[0, 1], [1, 2], [0, 2]];
 const LOG_LETTERS = 9; // the room for the last indexes of a log
 /** @type {Record<string, string>} */
@@ -74,24 +76,26 @@ function wordsOf({ words }) {
 /** @param {Told | undefined} told */
 function sentenceOf(told) {
   const { coordinator, epoch } = page.state;
-  if (isStale()) return statusSentence();
-  if (!told) return coordinator ? electionTexts().reigns(coordinator, epochName(epoch, coordinator), ballotOf(page.state)?.promised ?? []) : statusSentence();
+  if (isStale()) return summarySentence();
+  if (!told) return coordinator ? electionTexts().reigns(coordinator, epochName(epoch, coordinator), ballotOf(page.state)?.promised ?? []) : summarySentence();
   return textFor(electionTexts().sentences, told.event) || wordsOf(told);
 }
 
 /** "2 of 3, 3 of 4, 3 of 5" @param {number} voters */
 const examples = (voters) => [voters, voters + 1, voters + 2].map((count) => frameTexts().of(majorityOf(count), count)).join(", ");
 
-function Promises() {
+/** @param {{ time: string }} props how long the election has taken */
+function Promises({ time }) {
   const words = electionTexts();
   const ballot = ballotOf(page.state);
   const { voters, enough } = quorum(page.state);
-  if (!ballot) return html`<div class="promises">${voters > 0 && !enough && html`<p>${words.majority}</p><p class="strong">${examples(voters)}</p>`}</div>`;
+  const elapsed = time && html`<p class="elapsed">${time}</p>`;
+  if (!ballot) return html`<div class="promises">${voters > 0 && !enough && html`<p>${words.majority}</p><p class="strong">${examples(voters)}</p>`}${elapsed}</div>`;
   const look = (/** @type {string} */ name) => (ballot.promised.includes(name) ? "yes" : ballot.refused.includes(name) && page.state.roles[name]?.follows !== ballot.candidate ? "no" : "");
   return html`<div class="promises" data-epoch=${ballot.epoch} data-candidate=${ballot.candidate}>
     <p>${words.promisesFor} <b class="tinted ${hueClass(ballot.epoch)}">${frameTexts().epoch(ballot.epoch)} · ${ballot.candidate}</b></p>
     <p class="row">${ballot.voters.map((name) => html`<span class="ballot ${look(name)}">${name}</span>`)}
-      <b class="tally ${ballot.hasMajority ? "ok" : "warn"}">${frameTexts().of(ballot.promised.length, ballot.voters.length)}</b></p>
+      <b class="tally ${ballot.hasMajority ? "ok" : "warn"}">${frameTexts().of(ballot.promised.length, ballot.voters.length)}</b></p>${elapsed}
   </div>`;
 }
 
@@ -153,17 +157,17 @@ function Voters({ story, told, full, isBoard }) {
   const middle = all.find(({ name, life }) => name === story?.winner && life !== "unknown") ?? highest;
   const speaks = told !== undefined && (!isBoard || (phaseOf(told.event) > 0 && phaseOf(told.event) <= PRE_VOTE));
   const voters = all.map((role) => html`<${Voter} key=${role.name} role=${role} full=${full} isBoard=${isBoard} speaks=${speaks && !(isBoard && role.said?.event === "call_started")} />`);
-  if (!isBoard) return html`<div class="voters">${voters}</div>`;
+  if (!isBoard) return html`<div class="voters" style=${{ "--servers": String(all.length) }}>${voters}</div>`;
   const links = LINKS.filter(([, last]) => last < all.length).map((ends) => passing(ends.map((place) => all[place]), middle, told));
   const wires = links.map(({ ends, says, travels }) => ({ ends: ends.map(({ name }) => name), look: says === "cut" ? "severed" : travels ? "busy" : "" }));
   return html`<div class="voters board of-${all.length}">${voters}${links.map((link, place) => html`<${Exchange} ...${link} place=${place} />`)}<${Wires} wires=${wires} /></div>`;
 }
 
-/** All events of a story; each leads to its moment. @param {{ story: Story }} props */
-function Events({ story }) {
+/** The rule of the phase, and all events of a story; each leads to its moment. @param {{ story: Story, rule: string }} props */
+function Events({ story, rule }) {
   const words = electionTexts();
   const since = beginningOf(story);
-  return html`<section class="card why" aria-label=${words.eventsTitle}><h2>${words.eventsTitle}</h2>
+  return html`<section class="card why" aria-label=${words.eventsTitle}><p class="rule">${rule}</p><h2>${words.eventsTitle}</h2>
     <ol>${story.told.map(({ event, words: said }) => html`<li><button aria-current=${!app.player.live && event.time === app.player.at ? "step" : undefined} onClick=${() => hold(event.time)}>
       <time>${decimal(event.time - since, 3)} s</time><span>${unbroken(withUnits(said[language()]))}</span></button></li>`)}</ol>
   </section>`;
@@ -182,14 +186,13 @@ function ElectionLens() {
   const since = story ? beginningOf(story) : 0;
   const time = !story || page.isScript || !(told || page.state.coordinator) ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
+  const hasRoom = !isCramped() || (lensSize.width >= LOW_BOARD_REM.width && lensSize.height >= LOW_BOARD_REM.height);
+  const isBoard = all.length <= ON_BOARD_MAX && !showsEvents && hasRoom;
+  const isOneRow = isBoard || (all.length <= (showsEvents ? ON_BOARD_MAX : ROOMY_MAX) && !isPhone());
   return html`<${Phases} names=${words.phases} now=${phase} marks=${phaseMarks(eventsOfElection(story, told), phase)} skipped=${words.skipped} />
-    <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
-      <div class="arena">
-        <p class="soft hint">${voters > 0 && words.rules(majorityOf(voters), voters)[told ? Math.min(phase, ANNOUNCEMENT) : ANNOUNCEMENT]}</p><${Promises} />
-        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)} <b class="elapsed">${time}</b></p>
-        <${Voters} story=${story} told=${told} full=${full} isBoard=${all.length <= ON_BOARD_MAX && !showsEvents} />
-      </div>
-      ${showsEvents && story && html`<${Events} story=${story} />`}
+    <div class="election ${isOneRow ? "one-row" : "many"}">
+      <div class="arena"><${Promises} time=${time} /><${Voters} story=${story} told=${told} full=${full} isBoard=${isBoard} /></div>
+      ${showsEvents && story && html`<${Events} story=${story} rule=${words.rules(majorityOf(voters), voters)[told ? Math.min(phase, ANNOUNCEMENT) : ANNOUNCEMENT]} />`}
     </div>
     <div class="card headline caption"><h1 aria-live="polite">${unbroken(sentenceOf(told))}</h1>
       ${story && html`<button aria-expanded=${showsEvents} onClick=${() => setShowsEvents(!showsEvents)}>${words.events}</button>`}

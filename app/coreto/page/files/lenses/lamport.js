@@ -2,6 +2,7 @@
 
 import { html, useSize } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
+import { isCramped } from "../frame/lens-size.js";
 import { addTab } from "../frame/registry.js";
 import { NextButton, currentStep } from "../frame/walk.js";
 import { PROGRAMS_LATE_SECONDS, PeopleCounter, ProgramsCounter, latestOf } from "../model/happenings.js";
@@ -88,7 +89,10 @@ function drawnEvents() {
     0,
     1 + (cardPosition >= 0 ? cardPosition : allEvents.findLastIndex(({ time = 0 }) => time <= app.player.at)),
   );
-  const laneCount = Math.min(LANES.max, Math.max(laneCapacity, source() === "people" ? LANES.people : LANES.programs));
+  const laneCount = Math.min(
+    LANES.max,
+    Math.max(laneCapacity, source() === "people" || isCramped() ? LANES.people : LANES.programs),
+  );
   if (source() === "programs") return latestOf(events, laneCount, ({ sent }) => sent !== undefined);
   const isHuman = (/** @type {Counted} */ { entry }) => entry !== undefined && !isBot(entry);
   const hasHumans = events.some(isHuman);
@@ -206,10 +210,10 @@ function LamportLens() {
           <li><i class="hatched" /><b>${texts.zones.concurrent}</b> ${texts.concurrentHelp}</li>
           ${events.some(({ isAssumed }) => isAssumed) && html`<li><i class="assumed" />${texts.assumed}</li>`}
           ${source() !== "sandbox" && hasGaps(events) && html`<li class="soft">${texts.gaps}</li>`}</ul>
-        ${source() === "sandbox" && html`<${SandboxControls} lines=${selection.moves} set=${(/** @type {string[]} */ moves) => choose({ selected: "", moves })} />`}
       </div>
       <${Cards} events=${events} selected=${selected} lanes=${lanes} />
-    </div>`;
+    </div>
+    ${source() === "sandbox" && html`<${SandboxControls} lines=${selection.moves} set=${(/** @type {string[]} */ moves) => choose({ selected: "", moves })} />`}`;
 }
 
 /** The latest events, one after the other; `phase` is the number of events that are shown. */

@@ -7,6 +7,7 @@ import { unbroken } from "../base/unbroken.js";
 import { html, useSize, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
+import { isCramped } from "../frame/lens-size.js";
 import { addTab } from "../frame/registry.js";
 import { lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
 import { isStale, staleSentence } from "../frame/status.js";
@@ -40,6 +41,7 @@ import { isBot, journeySteps, labelOf, pinned, pinnedEntry } from "./entries.js"
  * @property {Entry[]} entries all that are drawn
  * @property {Entry[]} epochs an entry of each epoch
  * @property {number} line the index after which the commit line is drawn
+ * @property {number} end the last index that the columns stand for, with those that are folded
  * @property {Entry | undefined} marked the entry that a card or a script is about
  * @property {string} refused the message of a card, if it was refused: it has a column, but no index
  */
@@ -48,9 +50,15 @@ const HEAD_REM = 9.5; // the column of names, if they have two letters
 const LETTER_REM = 1;
 const NAME_LETTERS_MAX = 11; // a longer name wraps
 const COLUMN_REM = 9.2;
-const ROOMY_MAX = 4; // with more servers, an entry has one line
+const NARROW_REM = 24; // on a phone, each name stands above its entries
 const MARKED_REM = { min: 11, max: 19, padding: 2.8 }; // the column of a marked entry that has one line
 const QUOTED_MAX = 30; // letters of a message in the headline
+
+/** Whether an entry has only one line. */
+const isTight = () => servers(page.state).length > (isCramped() ? 3 : 4);
+
+/** A script's story names the entries that register its clients. */
+const foldedKinds = () => (page.isScript ? [] : ["place", "open"]);
 
 /** @param {string} text */
 const quoted = (text) => `“${[...text].slice(0, QUOTED_MAX).join("")}${[...text].length > QUOTED_MAX ? "…" : ""}”`;
@@ -160,13 +168,13 @@ function Count({ index, picture }) {
     ${isCommitted && "✓ "}${isLost && `${labelOf(markedStanding.entry).text}: `}${standing?.isLeast && "≥ "}${standing && frameTexts().of(standing.count, standing.voters)}</td>`;
 }
 
-/** @param {number[]} indexes @param {number} position */
-const isJump = (indexes, position) => position > 0 && indexes[position] > indexes[position - 1] + 1;
+/** How many entries after a column are folded into a count. @param {number} position @param {Picture} picture */
+const foldedAfter = (position, { indexes, end }) => (indexes[position + 1] ?? end + 1) - indexes[position] - 1;
 
 /** An entry of one line that a card is about gets the room for its whole text. @param {number} index @param {Picture} picture */
 function columnStyle(index, picture) {
-  const { state, marked } = picture;
-  if (index !== marked?.index || page.isScript || servers(state).length <= ROOMY_MAX) return {};
+  const { marked } = picture;
+  if (index !== marked?.index || page.isScript || !isTight()) return {};
   const needed = widthOf(`${labelOf(marked).text}${epochOf(marked, picture)}`, 700) + MARKED_REM.padding;
   return { width: `${Math.min(MARKED_REM.max, Math.max(MARKED_REM.min, needed))}rem` };
 }
@@ -186,9 +194,12 @@ function Grid({ picture, scroll }) {
       : html`<tbody>${roles.map(row)}</tbody>`;
   const committedCount = indexes.filter((index) => index <= commit).length;
   /** @param {number} index @param {number} position */
-  const heading = (index, position) =>
-    html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, position) ? "jump" : ""}">${index}</th>`;
-  return html`<table class="log-grid ${drawnServers.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""} ${page.isScript ? "scripted" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${texts.table}>
+  const heading = (index, position) => {
+    const count = foldedAfter(position, picture);
+    const folded = html` <span class="folded" title=${texts.legend.folded}>+${count}</span>`;
+    return html`<th scope="col" class=${lineAt(index, picture)}>${index}${count > 0 && folded}</th>`;
+  };
+  return html`<table class="log-grid ${isTight() ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""} ${page.isScript ? "scripted" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${texts.table}>
     <colgroup><col class="names" />${indexes.map((index) => html`<col style=${columnStyle(index, picture)} />`)}${refused && html`<col />`}</colgroup>
     <thead>
       <tr class="zones"><td>${scroll}</td>
@@ -213,21 +224,21 @@ function Legend({ picture, warning }) {
     entries.some((entry) => entry.kind === kind),
   );
   return html`<ul class="legend">
-    ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${texts.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
+    ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch ${page.isScript ? "" : "minor"}"><i class="entry ${hueOf(entry, picture)}" />${texts.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
     ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${texts.uncommitted}</li>`}
     ${verdicts.includes("replaced") && html`<li><s>abc</s>${texts.replaced}</li>`}
     ${entries.some(({ kind }) => kind === "repeat") && html`<li><i class="entry repeat" />${texts.repeat}</li>`}
-    ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${texts.down}</li>`}
+    ${servers(state).some(({ life }) => life === "down") && html`<li class="minor"><i class="entry off" />${texts.down}</li>`}
     ${servers(state).some(({ name }) => isLearner(state, name)) && html`<li class="learner"><i class="entry" />${texts.learner}</li>`}
-    ${hasSeveralMachines(state) && html`<li><i class="bracket" />${texts.machine}</li>`}
-    ${servers(state).some(({ name }) => isCutOff(state, name)) && html`<li><i class="parting" />${texts.partition}</li>`}
+    ${hasSeveralMachines(state) && html`<li class="minor"><i class="bracket" />${texts.machine}</li>`}
+    ${servers(state).some(({ name }) => isCutOff(state, name)) && html`<li class="minor"><i class="parting" />${texts.partition}</li>`}
     ${page.isScript && bareKinds.map((kind) => html`<li class="of-kind"><b>${kind}</b>${texts[kind]}</li>`)}
-    ${indexes.some((_index, position) => isJump(indexes, position)) && html`<li class="soft">${texts.skipped}</li>`}
-    ${warning && html`<li class="bad strong">${warning}</li>`}
+    ${indexes.some((_index, position) => foldedAfter(position, picture) > 0) && html`<li class="minor soft"><span class="folded">+</span>${texts.folded}</li>`}
+    ${warning && html`<li class="minor bad strong">${warning}</li>`}
   </ul>`;
 }
 
-/** @param {Pick<Picture, "state" | "indexes" | "line" | "marked" | "refused">} layout @returns {Picture} */
+/** @param {Pick<Picture, "state" | "indexes" | "line" | "end" | "marked" | "refused">} layout @returns {Picture} */
 function pictureOf(layout) {
   const { state, indexes } = layout;
   const entries = servers(state).flatMap((role) => indexes.flatMap((index) => entryOf(state, role, index) ?? []));
@@ -268,7 +279,7 @@ function LogLens() {
   const [released, release] = useState(/** @type {object | null} */ (null)); // the pin that the viewer has let go of
   let columnRem = COLUMN_REM;
   if (page.isScript) columnRem *= 0.7;
-  else if (servers(page.state).length > ROOMY_MAX) columnRem *= 1.2;
+  else if (isTight()) columnRem *= 1.2;
   const namesRem = HEAD_REM + LETTER_REM * (longestName(page.state) - 2);
   const count = Math.max(2, Math.floor((width / rem - namesRem) / columnRem));
   const followedIndex = currentStep()?.subject ?? 0;
@@ -277,23 +288,24 @@ function LogLens() {
   const pin = lesson === released ? null : lesson;
   const refused = (!followedIndex && pin?.refused) || "";
   const marked = (pin && !refused) || page.isScript ? pinnedEntry() : undefined;
-  const columns = columnsOf(page.state, count, followedIndex || end);
+  const columns = columnsOf(page.state, count, followedIndex || end, foldedKinds());
   // A bot's message that is on its way would be taken for the one that a card asks about.
   const isShown = (/** @type {number} */ index) => !page.isGuided || page.isScript || index <= commitOf(page.state);
   const { state, indexes } = pin
     ? pinnedColumns(app.player.history, page.state, pin.stored, count - (refused ? 1 : 0), isNoise)
     : { state: page.state, indexes: columns.indexes.filter(isShown) };
-  const line = pin ? (indexes.findLast((index) => index <= commitOf(state)) ?? 0) : commitOf(state);
-  const picture = pictureOf({ state, indexes, line, marked, refused });
+  const lastIndex = Math.max(indexes.at(-1) ?? 0, pin || columns.newer ? 0 : commitOf(state));
+  const line = pin || commitOf(state) <= lastIndex ? (indexes.findLast((index) => index <= commitOf(state)) ?? 0) : 0;
+  const picture = pictureOf({ state, indexes, line, end: lastIndex, marked, refused });
   const [headline, warning] = isStale() ? [staleSentence(), ""] : sentencesOf(picture);
   const { older, newer } = columns;
-  const scrollForward = () => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer);
+  const scrollForward = () => setEnd(end && !columnsOf(state, count, newer, foldedKinds()).newer ? 0 : newer);
   const scroll = html`<span class="row">
     <button aria-label=${texts.older} disabled=${!older || followedIndex > 0} onClick=${() => setEnd(older)}><${Icon} name="back" /></button>
     <button aria-label=${texts.newer} disabled=${!newer || followedIndex > 0} onClick=${scrollForward}><${Icon} name="next" /></button></span>`;
   const wholeLogButton = html`<button aria-pressed=${!pin} onClick=${() => release(pin)}>${pin ? texts.whole : texts.toPinned}</button>`;
   return html`<div class="headline"><h1>${unbroken(headline)}</h1>${lesson && !followedIndex && wholeLogButton}${!refused && html`<${NextButton} begin=${texts.follow} />`}</div>
-    <div class="card log-card ${width < 30 * rem ? "narrow" : ""}" ref=${ref}>${indexes.length > 0 && html`<${Grid} picture=${picture} scroll=${!pin && scroll} />`}</div>
+    <div class="card log-card ${width < NARROW_REM * rem ? "narrow" : ""} ${page.isScript || quorum(state).enough ? "" : "stopped"}" ref=${ref}>${indexes.length > 0 && html`<${Grid} picture=${picture} scroll=${!pin && scroll} />`}</div>
     <${Legend} picture=${picture} warning=${warning} />`;
 }
 

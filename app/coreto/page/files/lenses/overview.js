@@ -93,10 +93,10 @@ function Machines({ standing }) {
   const columns = Math.ceil(all.length / rowCount);
   const hasLabels = partitionOf(page.state).length > 0 || hasSeveralMachines(page.state);
   const placeHeight = PLACE.height + (hasLabels ? PLACE.label : 0);
-  const room = Math.min(width / rem / columns / PLACE.width, height / rem / rowCount / placeHeight);
-  const style = { fontSize: `${Math.max(1, Math.min(SCALE_MAX, room))}rem`, "--rows": String(rowCount), "--columns": String(columns) };
+  const [across, down] = [width / rem / columns / PLACE.width, height / rem / rowCount / placeHeight];
+  const style = { fontSize: `${Math.max(1, Math.min(SCALE_MAX, across, down))}rem`, "--rows": String(rowCount), "--columns": String(columns) };
   const rows = Array.from({ length: rowCount }, (_row, number) => all.slice(number * columns, (number + 1) * columns));
-  return html`<div class="machines ${room < 1 ? "small" : ""}" ref=${ref} style=${style}>
+  return html`<div class="machines ${across < 1 ? "slim" : ""} ${down < 1 ? "low" : ""}" ref=${ref} style=${style}>
     ${rows.map((roles) => html`<div class="rack"><${Frames} roles=${roles} standing=${standing} /></div>`)}</div>`;
 }
 

@@ -84,10 +84,10 @@ export function standingAt(state, index) {
   return entries.map((entry) => standingOf(state, entry)).sort((one, other) => other.disks.length - one.disks.length).at(0);
 }
 
-/** Whether an index only says who has read, and nothing about it is open: every phone of a class adds one for each message. @param {State} state @param {number} index */
-function isPlumbing(state, index) {
+/** Whether an entry is of a folded kind, and nothing about it is open. @param {State} state @param {number} index @param {string[]} kinds */
+function isFolded(state, index, kinds) {
   const committed = committedAt(state, index);
-  return committed?.kind === "place" && servers(state).every((role) => isSame(entryOf(state, role, index) ?? committed, committed));
+  return kinds.includes(committed?.kind ?? "") && servers(state).every((role) => isSame(entryOf(state, role, index) ?? committed, committed));
 }
 
 /**
@@ -95,13 +95,16 @@ function isPlumbing(state, index) {
  * @param {State} state
  * @param {number} count how many fit
  * @param {number} wanted
+ * @param {string[]} foldedKinds entries that get no column, unless there are no others: each phone adds a "place" for each message
  * @returns {{ indexes: number[], older: number, newer: number }} `older` and `newer`: what to want for the page before and after, or 0
  */
-export function columnsOf(state, count, wanted) {
+export function columnsOf(state, count, wanted, foldedKinds = ["place"]) {
   const commit = commitOf(state);
   const highest = Math.max(0, ...servers(state).map(lengthOf));
   const ends = servers(state).flatMap(({ log }) => log?.entries.map(({ index }) => index) ?? []);
-  const all = [...new Set(ends)].filter((index) => index <= highest && (index === commit || index === wanted || !isPlumbing(state, index))).sort((one, other) => one - other);
+  const known = [...new Set(ends)].filter((index) => index <= highest).sort((one, other) => one - other);
+  const unfolded = known.filter((index) => index === wanted || !isFolded(state, index, foldedKinds));
+  const all = known.filter((index) => unfolded.includes(index) || (index === commit && !(unfolded[0] < commit)));
   const end = Math.max(count, all.findLastIndex((index) => index <= (wanted || commit + count - 1)) + 1);
   const indexes = all.slice(end - count, end);
   return { indexes, older: end > count ? indexes[0] : 0, newer: end < all.length ? all[Math.min(all.length - 1, end + count - 2)] : 0 };

@@ -27,6 +27,8 @@ import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js"
 const CUT_MIN = 2.5; // rem; a shorter line is a click
 const ROOF_REM = 1.45; // above a server
 const HOST_REM = 1.1; // below a server
+const GROWS_FROM = { width: 48, height: 18.5 }; // rem
+const SCALE_MAX = 1.4;
 const BASELINE = 0.35; // rem below the middle of a label
 const RECENT_SECONDS = 30; // in which a line or the button finds the latest message
 
@@ -71,17 +73,19 @@ function Lines({ plan, cut }) {
   const traffic = linesOf(state, stageChoices.hasPlumbing).filter(({ ends }) => !cuts.some((pair) => pair.join() === ends.join()));
   const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
   const islands = state.source.hasParts ? partitionOf(state).map(({ names }) => names) : [];
+  const isThere = (/** @type {string} */ name) => (state.roles[name]?.life ?? "up") === "up";
+  const joint = servers(state).length > 3 ? "h0.01M" : "L"; // the sides of more servers would cross each other
   const roofs = boxesOf(servers(state).filter(wearsRoof).map(({ name }) => name)).map((box) => ({ ...box, y: box.y - ROOF_REM }));
   const hosts = boxesOf(hasHosts() ? servers(state).map(({ name }) => name) : []).map((box) => ({ ...box, y: box.y + HOST_REM }));
   const taken = [...plan.boxes.values(), ...roofs, ...hosts];
   return html`<svg viewBox="0 0 ${plan.width} ${plan.height}" aria-hidden="true">
-    ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join("L")}h0.01" />`)}
+    ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join(joint)}h0.01" />`)}
     ${lines.map(({ ends, sort, rate, lost, isCut }) => {
       const corners = cornersOf(plan, ends);
       const [from, to] = corners.slice(Math.floor(corners.length / 2) - 1);
       const isFew = plan.boxes.size <= 9 && state.source.hasFixedRoles;
       // Rates come with the heartbeats: they count the checks' requests too, which an idle chat never sent.
-      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && stageChoices.hasPlumbing ? `${Math.round(rate)}/s` : "";
+      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 && ends.every(isThere) ? words.lost(Math.round(lost)) : rate >= 1 && isFew && stageChoices.hasPlumbing ? `${Math.round(rate)}/s` : "";
       const path = to && `M${corners.join("L")}`;
       const label = path && text && labelBox(from, to, widthOf(text, 650), taken);
       if (label) taken.push(label);
@@ -96,12 +100,15 @@ function Lines({ plan, cut }) {
 function Floor() {
   const { ref, width, height, rem } = useSize();
   const [cut, setCut] = useState(/** @type {Point[] | null} */ (null));
-  const plan = planOf(page.state, width / rem, height / rem);
+  const room = Math.min(width / rem / GROWS_FROM.width, height / rem / GROWS_FROM.height, SCALE_MAX);
+  const scale = page.state.source.hasFixedRoles && servers(page.state).length <= 5 ? Math.max(1, room) : 1;
+  const unit = rem * scale;
+  const plan = planOf(page.state, width / unit, height / unit);
   const named = page.state.source.hasParts ? [] : namedCoordinators();
   /** @param {PointerEvent} event @returns {Point} */
   const pointOf = ({ clientX, clientY, currentTarget }) => {
     const { left, top } = /** @type {Element} */ (currentTarget).getBoundingClientRect();
-    return [(clientX - left) / rem, (clientY - top) / rem];
+    return [(clientX - left) / unit, (clientY - top) / unit];
   };
   /** A finger scrolls the stage instead. @param {PointerEvent} event */
   const grab = (event) => canBreak() && event.pointerType !== "touch" && !(/** @type {Element} */ (event.target).closest("button, .dot")) && setCut([pointOf(event), pointOf(event)]);
@@ -123,7 +130,7 @@ function Floor() {
     return box && role.host && html`<p class="below" style=${{ left: `${box.x}rem`, top: `${box.y + box.height / 2}rem` }}><${Host} role=${role} /></p>`;
   };
   return html`<div class="floor" ref=${ref} tabindex="0" role="group" aria-label=${networkTexts().views.stage}>
-    ${width > 0 && html`<div class="stage ${canBreak() ? "cuts" : ""}" style=${{ width: `${Math.floor(plan.width * rem)}px` }} onPointerDown=${grab}
+    ${width > 0 && html`<div class="stage ${canBreak() ? "cuts" : ""}" style=${{ width: `${Math.floor(plan.width * rem)}px`, height: `${100 / scale}%`, scale: String(scale) }} onPointerDown=${grab}
       onPointerMove=${(/** @type {PointerEvent} */ event) => cut && setCut([cut[0], pointOf(event)])} onPointerUp=${drop} onPointerLeave=${drop}>
       ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} rem=${rem} />
       ${[...plan.boxes].map(([name, box]) => html`<${Node} key=${name} name=${name} box=${box} named=${named} />`)}

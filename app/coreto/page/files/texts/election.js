@@ -18,7 +18,6 @@ const en = {
   begin: "step by step",
   rank: (/** @type {number} */ rank) => `rank ${rank}`,
   promisesFor: "promises for",
-  rings: (/** @type {number} */ seconds) => `Each server waits until its orange timer runs out. A full circle is\u00a0${seconds}\u00a0s.`,
   /** The reason for each phase; the first is for the cause. */
   rules: (/** @type {number} */ majority, /** @type {number} */ voters) => [
     "No server is told of a failure. It can only wait for heartbeats.",
@@ -84,7 +83,6 @@ const pt = {
   begin: "passo a passo",
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
-  rings: (seconds) => `O timer laranja mostra a espera, de até\u00a0${seconds}\u00a0s.`,
   rules: (majority, voters) => [
     "Ninguém é avisado de uma falha. Só resta esperar heartbeats.",
     "Um servidor suspeita se a conexão cai, ou se o timer dele acaba.",
