@@ -3,6 +3,7 @@
 import re
 
 import msgspec
+import pytest
 
 from tests.support.browser import unreadable_texts
 from tests.support.lenses import CHAT_SCRIPT, exported, go_to_end, press, scripted, tab
@@ -22,6 +23,7 @@ def with_long_names(event):
     return msgspec.json.decode(re.sub(rb"\bs([1-5])\b", rb"lab-0\1", msgspec.json.encode(event)), type=type(event))
 
 
+@pytest.mark.nightly("further screens of a lab; CI measures those of the gallery")
 def test_names_labels_and_the_message_of_a_card_are_whole_in_every_lens(browser, tmp_path):
     commands = (CHAT_SCRIPT, "clock s1 5", "run 6", "crash s5", "run 4", "publish bia geral a", "run 0.5")
     events = [with_long_names(event) for event in scripted(5, *commands)[0]]

@@ -1,6 +1,7 @@
 """Takes the pictures of the page beside a running cluster. Run by `scripts/page-pictures`.
 
 With `--all FOLDER`, it puts every lens there instead: on a projector and a phone, light and dark, in both languages.
+With `--gallery FOLDER`, it writes the gallery's contact sheets, and with `--record` the gallery's recordings.
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ from typing import Literal
 
 from playwright.sync_api import Page, ViewportSize
 
+from scripts.generating.drawings.gallery_recordings import record
+from scripts.generating.drawings.gallery_sheets import write_sheets
 from tests.support.browser import chromium
 from tests.support.lenses import PHONE, PROJECTOR, press, tab
 from tests.support.pages import ShownCluster, shown_cluster
@@ -23,7 +26,19 @@ DOCS = Path(__file__).parents[3] / "docs/pictures/page"
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/page-pictures", description=__doc__)
     parser.add_argument("--all", type=Path, metavar="FOLDER")
-    folder = parser.parse_args().all
+    parser.add_argument("--gallery", type=Path, metavar="FOLDER")
+    parser.add_argument("--record", action="store_true")
+    parser.add_argument("names", nargs="*", help="only these screens, such as 1366x768-F-pt, or these recordings")
+    options = parser.parse_args()
+    if options.record:
+        record(options.names)
+    elif options.gallery:
+        write_sheets(options.gallery, options.names)
+    else:
+        _take_all(options.all)
+
+
+def _take_all(folder: Path | None) -> None:
     with shown_cluster() as cluster, chromium() as browser, tab(browser, cluster.address) as page:
         for name in _scenes(page, cluster):
             _take(page, name, folder)
@@ -67,7 +82,7 @@ def _take(page: Page, name: str, folder: Path | None) -> None:
     for screen, colours, lang in product(sizes if folder else sizes[:1], schemes, ["pt", "en"]):
         page.set_viewport_size(screen)
         page.emulate_media(color_scheme=colours)
-        page.get_by_role("button", name=lang.upper(), exact=True).click()
+        page.locator(".choices button", has_text=lang.upper()).dispatch_event("click")
         file = folder / f"{name}-{screen['width']}-{colours}-{lang}.png" if folder else DOCS / f"{name}.{lang}.png"
         page.screenshot(path=file, full_page=True, animations="disabled")
     page.set_viewport_size(sizes[0])

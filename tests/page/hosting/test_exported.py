@@ -85,6 +85,7 @@ def check_readable(page, key):
     assert unreadable_texts(page) == [], key
 
 
+@pytest.mark.nightly("a further number of servers; the gallery has three and five")
 def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, tmp_path):
     events = scripted(9, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s9", "run 4")[0]
     with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
@@ -97,18 +98,24 @@ def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, t
 
 @pytest.mark.parametrize(
     ("viewport", "colours", "locale"),
-    [(PROJECTOR, "light", "en"), (PHONE, "dark", "pt-BR"), ({"width": 911, "height": 433}, "light", "pt-BR")],
-    ids=["projector", "phone", "zoomed"],
+    [(PROJECTOR, "light", "en"), (PHONE, "dark", "pt-BR")],
+    ids=["projector", "phone"],
 )
-def test_every_lens_is_accessible_and_fits_the_screen(browser, tmp_path, journal, viewport, colours, locale):
+def test_every_lens_is_accessible(browser, tmp_path, journal, viewport, colours, locale):
     with tab(browser, exported(journal, tmp_path), viewport=viewport, color_scheme=colours, locale=locale) as page:
         for key in LENS_KEYS:
             go_to_end(page)
             press(page, key, *" " * 4 * (key in "ec"))
-            if viewport in (PROJECTOR, PHONE):
-                assert serious_accessibility_problems(page) == [], key
+            assert serious_accessibility_problems(page) == [], key
+
+
+@pytest.mark.parametrize("viewport", [PHONE, {"width": 911, "height": 433}], ids=["phone", "zoomed"])
+def test_every_lens_is_readable_where_the_page_scrolls(browser, tmp_path, journal, viewport):
+    """The gallery measures the screens of projectors."""
+    with tab(browser, exported(journal, tmp_path), viewport=viewport, locale="pt-BR") as page:
+        for key in LENS_KEYS:
+            go_to_end(page)
+            press(page, key, *" " * 4 * (key in "ec"))
             assert smallest_letters(page) > 17.9, key
             check_readable(page, key)
             assert page.evaluate("document.documentElement.scrollWidth") <= viewport["width"], key
-            lens, footer = (page.locator(part).bounding_box() for part in ("main", "footer"))
-            assert lens["y"] + lens["height"] <= footer["y"] + 1, key

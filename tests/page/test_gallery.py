@@ -1,0 +1,68 @@
+"""The recorded situations fit a projector: nothing is hidden, clipped or overlapping, in a wide font."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.gallery import CLASSROOM, SCREENS, pictures, problems, recordings_for, replaying_tab, situations
+
+pytestmark = pytest.mark.timeout(300)
+FURTHER = pytest.mark.nightly("a further size or language; CI measures the classroom's")
+
+
+@pytest.mark.parametrize(
+    ("screen", "recording"),
+    [
+        pytest.param(screen, recording, marks=() if screen == CLASSROOM else FURTHER, id=f"{screen}-{recording}")
+        for screen in SCREENS
+        for recording in recordings_for(screen)
+    ],
+)
+def test_every_lens_of_every_situation_fits_the_screen(browser, screen, recording):
+    with replaying_tab(browser, screen) as page:
+        found = {picture: problems(page) for picture in pictures(page, recording)}
+    assert found
+    assert not [f"{picture}: {texts}" for picture, texts in found.items() if texts]
+
+
+def go_to(moments, situation):
+    assert situation in moments
+
+
+def places(page):
+    return page.locator(".machine").evaluate_all(
+        "(all) => all.map((one) => [one.dataset.server, Math.round(one.getBoundingClientRect().x / 20)])"
+    )
+
+
+def test_overview_keeps_the_places_in_a_partition_and_shows_a_refusal_without_green(browser):
+    with replaying_tab(browser, CLASSROOM._replace(language="en")) as page:
+        moments = situations(page, "five")
+        go_to(moments, "five")
+        before = places(page)
+        expect(page.locator(".steps")).to_be_visible()
+        go_to(moments, "five-partition")
+        assert places(page) == before
+        expect(page.locator(".partition-side.ok .machine b")).to_have_text(["s1", "s3", "s4"])
+        expect(page.locator(".steps, .welcome")).to_have_count(0)  # the coordinator has been replaced
+        go_to(moments, "five-no-majority")
+        expect(page.locator(".bubble")).to_have_text(re.compile("A message was refused at"))
+        expect(page.locator("main .ok:visible")).to_have_count(0)
+
+
+def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(browser):
+    with replaying_tab(browser, CLASSROOM._replace(width=1024, language="en")) as page:
+        go_to(situations(page, "five"), "five-partition")
+        expect(page.locator(".health .line")).to_have_text("The chat works: 3 of 5 servers are a majority")
+        page.click(".health")
+        expect(page.locator(".verdict-details")).to_contain_text("s2 and s5 are cut off.")
+        assert serious_accessibility_problems(page) == []
+        page.click(".more-faults")
+        expect(page.locator(".verdict-details")).to_have_count(0)
+        expect(page.locator(".fault")).to_have_count(6)
+        page.click(".tab-menu > button")
+        page.click("[data-tab=log]")
+        expect(page.locator(".log-grid")).to_be_visible()
+        expect(page.locator(".unfolded:visible")).to_have_count(0)
