@@ -2,8 +2,8 @@
 assignment's, such as the service `entrar` for `login`.
 
 The check of one program uses this module in two ways. While it runs, it translates, so that a wrong name does not keep
-the other rules from being tested. At its end, `propose_dialect` writes a file for `coreto up --dialect`, with which
-Coreto's own cluster can talk to the program (see `wire.dialect`).
+the other rules from being tested. At its end, `propose_dialect` returns the text of a file for `coreto up --dialect`,
+with which Coreto's own cluster can talk to the program (see `wire.dialect`).
 
 A name is recognised if it is a known synonym, or if its value is one that the checker sent. A client's requests do not
 show which publications it can read. So the checker publishes in several formats, and looks at which one is shown.

@@ -118,7 +118,7 @@ def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -
             with _open_resources(job, folder, recorder) as resources:
                 _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
-        # What was recorded until then is still judged. The rules that were not reached give this reason.
+        # What was recorded until then is still judged. The rules without a verdict give this reason.
         recorder.record_action("stuck", why=str(error))
     except (*EXPLAINED_ERRORS, TooLargeError, CommandError, EnclosureError) as error:
         error_text = str(error)

@@ -69,8 +69,8 @@ def _link_of(path: Path, source: Path) -> Path:
 def _prepare(copy: Path, path: Path) -> None:
     """Give the copy of a file the time of its original `path`, which `make` compares, and make it writable.
 
-    A zip may lose the permission to execute, so scripts and Linux executables get it back. A script from Windows also
-    loses its CRLF line ends and its byte order mark, with which a shell cannot run it.
+    A zip may lose the permission to execute, so scripts and Linux executables get it back. A shell cannot run a
+    script with the CRLF line ends of Windows, so these are converted, and such a script's byte order mark is removed.
     """
     shutil.copystat(path, copy)
     with path.open("rb") as file:

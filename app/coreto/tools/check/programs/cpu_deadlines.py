@@ -1,8 +1,9 @@
 """Deadlines that do not count the time that a program spends waiting for a CPU.
 
 On a busy computer, a correct program may answer late, and must not fail its check for that. A *meter* adds up the time
-that was lost, and each deadline is extended by it. There are two meters. `QueueMeter` reads from Linux how long each
-thread has waited for a CPU. Where that is impossible, `StallMeter` estimates it from how late its own thread wakes up.
+that was lost, and extends the deadlines. There are two meters. `QueueMeter` reads from Linux how long each thread has
+waited for a CPU, and adds just that. Where that is impossible, `StallMeter` measures how late its own thread wakes up,
+and adds a multiple of that.
 """
 
 from __future__ import annotations

@@ -118,6 +118,7 @@ class Typist:
         self._read_menu(screen)
         lines = [line.strip() for line in screen.splitlines() if line.strip()]
         for line in reversed(lines):  # a publication may have been printed after the question
+            # A last line that ends in a space, and has no line break, is a question too, as from `input("Nome ")`.
             is_question = _PROMPT.match(line) or (line is lines[-1] and screen.endswith(" "))
             if _OPTION.match(line) or _COMMAND.match(line):
                 return self._choose(goal)
@@ -153,9 +154,11 @@ class Typist:
         options |= _glued_options([line for line in lines if line])
         for line in lines:
             if match := _COMMAND.match(line):
+                # Each argument is read like a question: `/send <channel> <text>` becomes `/send {channel} {text}`.
                 arguments = re.findall(r"[<\[]([^>\]]+)", match[2])
                 goal: Goal = "direct" if says("option direct", line) else "write"
                 names = [self._placeholder_for(argument, goal) or "{channel}" for argument in arguments]
+                # In `/join <name>  - enter a channel`, the name is that of the channel, and not of a user.
                 if len(names) == 1 and says("room", line):
                     names = ["{text}" if names == ["{text}"] else "{channel}"]
                 # A command without arguments gets a space, so that `users` does not look like the key of a menu.

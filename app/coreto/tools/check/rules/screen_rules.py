@@ -25,8 +25,8 @@ _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 
 
 def is_raw(output: str) -> bool:
-    """Whether the output has the undecoded bytes of a message. An invalid character alone may be a broken accent, so
-    it counts only together with the name of the field `timestamp`."""
+    """Whether the output has the undecoded bytes of a message. An invalid or escaped character counts only if the
+    name of the field `timestamp` is there too."""
     return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 

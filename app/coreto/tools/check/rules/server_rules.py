@@ -259,7 +259,7 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
             )
             yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
-            # Losing up to half of them is left to S6, which demands that all arrive.
+            # A new PUB socket may lose its first messages. So losing fewer than half is left to S6, which demands all.
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):

@@ -131,6 +131,7 @@ def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]
     for earlier_call, next_call in pairwise(facts.bots[bot]):
         if (request_clock := facts.clock_of(earlier_call.request)) is None or facts.clock_of(next_call.request) is None:
             continue
+        # The check's requests are `CLOCK_LEAD` ahead. A bot is unlikely to gain half of that by its own counting.
         far_ahead = max(request_clock, facts.clock_of(earlier_call.reply) or 0) + CLOCK_LEAD / 2
         first = bisect(deliveries, earlier_call.request.number, key=lambda message: message.number)
         last = bisect(deliveries, next_call.request.number, key=lambda message: message.number)
@@ -164,8 +165,11 @@ def echoed_clock(facts: Facts) -> MessagePair | None:
 
 
 def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each two messages in a row on one connection: two replies, or two requests of a bot. The sender must
-    receive in between, so it made them in this order. A request that is only sent again is left out."""
+    """Yield each two messages in a row on one connection: two replies, or two requests of a bot.
+
+    A REQ or REP socket must receive in between, so its program made them in this order; other sockets are assumed to be
+    used in the same way. A request that is only sent again is left out.
+    """
     connections: dict[tuple[int, str], list[Message]] = defaultdict(list)
     for message in facts.clocked_messages:
         if message.sender == message.author and (message.pattern == "reply" or message.sender in facts.bots):
@@ -267,7 +271,8 @@ def posts_with_replies(facts: Facts) -> Iterator[MessagePair]:
 
 
 def _is_quoted(facts: Facts, pair: MessagePair) -> bool:
-    """Whether the first clock value is nested deeper than the second, and so belongs to a quoted message."""
+    """Whether the first clock value is nested deeper than the second, and so belongs to a message that is quoted inside
+    another. The key `data` does not count as a level: the assignment's own messages have their fields under it."""
     paths = [leaf.path for message in pair if (leaf := facts.meaning.clock(message.wire))]
     earlier_depth, later_depth = (sum(key != "data" for key in path) for path in paths)
     return earlier_depth > later_depth

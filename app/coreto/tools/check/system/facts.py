@@ -149,7 +149,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def ranks(self) -> dict[str, int]:
-        """The first rank of each server that got one."""
+        """The first rank of each server that got one. It is looked for in the replies to the server's first five
+        requests, beginning with those that were recognised as requests for a rank."""
         rank_by_server = {}
         for server, requests in self.requests_to_reference.items():
             likely_rank_requests = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
@@ -217,6 +218,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def time_requests(self) -> list[Message]:
+        """The requests for the time between servers, answered or not. A follower may ask the coordinator, or the
+        coordinator its followers, as in the Berkeley algorithm; so the direction alone does not show who is who."""
         return [
             message
             for message in self.peer_messages
@@ -349,6 +352,7 @@ class Facts(ClientFacts):
         last_announcement = [claim for claim in self.announcements if claim.message.time < at][-1:]
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         since = max([last_restart_time, *(claim.message.time for claim in last_announcement)])
+        # Only the latest exchanges count, about two for each server: earlier ones may be with a former coordinator.
         recent_exchanges = self.time_exchanges(since, at)[-2 * len(self.servers) :]
         hubs = hubs_of(recent_exchanges)
         recent_claims = (

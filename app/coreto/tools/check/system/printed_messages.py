@@ -56,8 +56,8 @@ def has_complete_log(facts: Facts, name: str) -> bool:
 def printed_publications(facts: Facts, name: str) -> Printout:
     """Sort the check's messages that reached the bot `name` by whether it has printed them.
 
-    A bot need not print its own user's messages. The check's copy of a bot's request has that bot's user, so such a
-    message never counts as missing.
+    A bot need not print its own user's messages. The check's copy of a bot's request has that bot's user, so it
+    never counts as missing for that bot.
     """
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
     deliveries = _deliveries_by_call(facts, name).items()

@@ -3,8 +3,8 @@
 A *call* is a request with its reply. A request passes the broker in several hops: `ClientCall` is what the client saw,
 and `ServedCall` what the server saw. A *post* is the publication of a chat message on its channel.
 
-The check sends requests too, from the container `VISITOR`. Each has a mark in place of its text or name, so
-`call.mark` tells the check's calls from those of the bots.
+The check sends requests too, from the container `VISITOR`. If it has made up the text or the name in one, that
+contains a mark, which is in `call.mark`. The bots' calls have none, and neither has a request for a list.
 """
 
 from __future__ import annotations

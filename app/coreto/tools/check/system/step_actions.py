@@ -237,7 +237,7 @@ class CheckClient:
         )
         is_req = wire.sender_socket == "REQ"
         target = RequestTarget(model.receiver, wire.port, "REQ" if is_req else "DEALER")
-        # A REQ socket adds the frames of the envelope itself.
+        # `wire.envelope` has the frames that route the reply, which a REQ socket adds itself.
         return self._system.send_request(
             target, frames[len(wire.envelope) :] if is_req else frames, self._reply_timeout()
         )
@@ -315,7 +315,7 @@ class CheckClient:
         )
 
     def _ask_for_server_list(self, lead: int = 0) -> None:
-        """Ask the reference for its list of servers, until a list has shown that it removes a dead one.
+        """Ask the reference once for its list of servers, unless a list has already shown that it removes a dead one.
 
         A request that names the dead server is not repeated: the reference could take it for a sign of life.
         """
@@ -389,7 +389,7 @@ class CheckClient:
             )
 
     def _scan_disks_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
-        """Scan these servers' files now, and then about four more times within `seconds`, until `is_done`."""
+        """Scan these servers' files now, and then up to four more times within `seconds`, until `is_done`."""
 
         def step() -> None:
             self._system.sleep(max(seconds / 4, POLL_SECONDS))

@@ -13,8 +13,8 @@ Each step creates a situation that some rules need, and ends as soon as their an
 nothing: the rules later read the record. A busy computer makes the waits longer. If a time limit is reached first, the
 rules find too little evidence, and give no verdict.
 
-`step_actions` has the waits and the requests. A step is skipped if the edition lacks its demand; the demand "envelope"
-means that the edition fixes the names of services and fields.
+`step_actions` has the waits and the requests. Some steps are taken only if the edition has their demand. The demand
+"envelope" means that the edition fixes the names of services and fields.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class SystemSteps(CheckClient):
             self._act_as_a_person()
         if "publish" in self._demands:
             self._wait_until(QUIET_SECONDS, lambda: bool(self._facts.calls_for("publish")))
-        self._subscribe_to_all_topics()
+        self._subscribe_to_all_topics()  # in case the proxy's port was not yet known at the first try
         self._report_progress(_("sending messages"))
         self._work_without_faults()
         if victim := self._server_to_kill():
@@ -96,7 +96,7 @@ class SystemSteps(CheckClient):
         self._wait_until(SILENT_SECONDS, lambda: not self._is_bot_falling_silent())
         self._wait_until(HEARTBEAT_SECONDS, lambda: self._have_sent_heartbeats(2))
         self._test_the_server_list()
-        # Nothing is written after these logins, so they reach the disk only if a login itself is saved.
+        # These logins are the check's last writes before the stop, so they show whether a login itself is saved.
         if self._seconds_left() > 0:
             self._ask_every_server("create", "login", rounds=1)
         # `_stop_and_rerun` sets a time limit of its own. Afterwards the earlier limit holds again, a little extended.
@@ -224,8 +224,8 @@ class SystemSteps(CheckClient):
         """Repeat a bot's request of each purpose, "create", "login" or "list", `rounds` times for each server. The
         broker passes requests on in turn, so each server should get some.
 
-        A new user or channel gets a mark as its name. No chat message has that name, so a file has it only if the
-        server stores logins or channels.
+        A new user or channel gets a mark as its name. Until a chat message uses that name, it is in a file only if the
+        server has stored the login or the channel.
         """
         count = rounds * len(self._facts.servers)
         for purpose in purposes:
@@ -277,6 +277,7 @@ class SystemSteps(CheckClient):
         self._record_action("restart", victim)
         self._perform("restart", victim)
         since = self._record.actions[-1].time
+        # P30 watches the restarted server for three intervals between requests for the time.
         request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
         self._send_requests_until(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
@@ -546,6 +547,7 @@ class SystemSteps(CheckClient):
         return expected_texts <= texts_found_in(self._record.disk_scans)
 
     def _replicates(self) -> bool:
+        """Whether the edition demands replication, and the writes from before the first fault reached every server."""
         return "replication" in self._demands and bool(self._facts.marked_posts()) and self._all_is_stored()
 
     def _have_stored_posts_since(self, servers: Iterable[str], since: float) -> bool:
@@ -562,6 +564,7 @@ class SystemSteps(CheckClient):
             return False
         if len(facts.kill_outages) > 1:
             return True  # the first outage has shown the rest
+        # If the latest lists of the reference still have the dead server, wait for its removal.
         is_known = any(
             outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.server_listings[-2:]
         )

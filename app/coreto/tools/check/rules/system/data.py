@@ -91,6 +91,7 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
     all_scans = disk_scans(facts)
     changed_paths = changed_files(facts)
     is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
+    # A container without a known role may be a database, and the check scans only the servers' files.
     has_database = any(facts.presumed_role(name) == "unknown" for name in facts.containers_without_role)
     has_waited = (
         facts.first_action("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
@@ -333,6 +334,7 @@ def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Con
     all_scans = [
         scan for scan in disk_scans(facts) if shared & {file.location for file in scan.files if not file.is_torn}
     ]
+    # Servers that are scanned together get the same `time`, so this tiny span selects one such round of scans.
     contents = (texts_found_in(disk_scans(facts, since=scan.time, until=scan.time + 1e-6)) for scan in all_scans)
     lacking_at_each_look = ([call for call in sent_calls if call.mark not in content] for content in contents)
     lost = min(lacking_at_each_look, key=len, default=[])
@@ -515,6 +517,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
         if not call.mark and call.time > missing[0].time
     } - own_texts
     calls_to_others = [call for call in expected if call.text not in own_texts]
+    # If the last messages that other servers took are all missing, replication has stopped, however few they are.
     has_stopped_copying = missing[-CASES_MIN:] == calls_to_others[-CASES_MIN:]
     is_many = len(missing) > LOST_SHARE * len(expected) or has_stopped_copying
     is_certain = all(scan.is_complete for scan in all_scans) and all_scans[-1].time - missing[-1].time > SETTLE_SECONDS

@@ -60,7 +60,8 @@ def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
 
 
 def _survivors_had_time(facts: Facts, outage: Outage, seconds: float) -> bool:
-    """Whether the survivors had enough time and work, and the reference enough time to remove the dead server."""
+    """Whether the survivors could have noticed the death: the outage lasted `seconds`, and each answered the requests
+    of two intervals. If they ask the reference for its list, that must have had time to remove the dead server."""
     survivors = facts.survivors_of(outage)
     request_count = 2 * (facts.edition.numbers.sync_messages or 1)
     has_worked = all(
@@ -366,7 +367,8 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Conclude if every running server exchanges the time with one and the same coordinator after the return."""
+    """Conclude `ok` if every running server exchanges the time with one and the same coordinator after the return. That
+    is only a question if the killed one was never replaced."""
     until = outage.next_fault_time
     since = max([settled_at, *(claim.message.time for claim in facts.announcements_between(settled_at, until))])
     exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled_at, until)
@@ -384,7 +386,7 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
 
 
 def _all_name_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Conclude if all followers name one coordinator, or it alone keeps announcing itself."""
+    """Conclude `ok` if all followers name one coordinator, or it alone keeps announcing itself."""
     claims = [claim for claim in facts.coordinator_claims if settled_at < claim.message.time < outage.next_fault_time]
     agreed = {claim.server for claim in claims}
     is_unanimous = {claim.message.author for claim in claims} | agreed >= set(facts.servers)

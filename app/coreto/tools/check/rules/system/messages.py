@@ -228,7 +228,7 @@ def _expected_service(facts: Facts, request: Message, used_services: set[tuple[s
     expected_service = SERVICES.get(facts.purpose(request), "")
     if sent_service in SERVICES.values():
         return sent_service
-    # The reason "first" marks a server's first request to the reference, which must be the one for its rank.
+    # The reason "first" marks a server's first request to the reference, which is taken to ask for its rank.
     is_further = request.receiver == facts.reference and facts.meaning.reason(request.wire) != "first"
     is_addition = is_further and not says("list" if expected_service == "list" else "heartbeat", sent_service)
     return "" if (request.sender, expected_service) in used_services or is_addition else expected_service

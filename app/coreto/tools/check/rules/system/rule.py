@@ -11,9 +11,9 @@ A rule is a function from the `Facts` of a run to a `Conclusion`. The results ar
 In a question, `needs` names the rules whose failure would explain it. In a `wrong`, `unless` holds messages that were
 not understood, which turn it into a question.
 
-A rule is made of helpers that each look for one kind of failure. "Conclude if" in a docstring means that the helper
-returns a `Conclusion` if it finds that failure, and else None. So `a() or b()` gives the first finding, and `worst` the
-gravest.
+A rule is made of helpers that each look for one situation, mostly a failure. "Conclude if" means that the helper
+returns a `Conclusion` if it finds that situation, and else None. So `a() or b()` gives the first finding, and `worst`
+the gravest.
 """
 
 from __future__ import annotations

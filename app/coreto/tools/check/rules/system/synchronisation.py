@@ -199,8 +199,8 @@ def _never_asks(facts: Facts) -> Conclusion:
 def _recurring_unread(facts: Facts) -> list[Message]:
     """Return the messages between servers that were not understood, if they could be the requests for the time.
 
-    They must be more than the servers, and come after the start and before the first fault. A message that is sent only
-    when a server starts or dies is no request that recurs every few client messages.
+    They count only between the start and the first fault, and only if there are more of them than servers. A message
+    that is sent only when a server starts or dies is no request that recurs every few client messages.
     """
     since = facts.start_time + QUIET_SECONDS / 3
     unread = [message for message in facts.unrecognised_peer_messages if since < message.time < facts.first_fault_time]
