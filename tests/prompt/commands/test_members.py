@@ -150,7 +150,7 @@ def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     problems = health_of(view_of(state)).problems
     assert problems[0].startswith("no quorum: 1 of 3")
-    assert ("s2, s3 may be storing" in problems[-1]) == may_work
+    assert ("the others may be storing" in problems[-1]) == may_work
     assert any("may be storing" in problem for problem in problems) == may_work
 
 

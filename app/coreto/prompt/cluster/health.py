@@ -159,9 +159,9 @@ def _missing_entries(state: ClusterState, name: str) -> int | None:
 
 
 def _silent_majority_text(view: ClusterView) -> str:
-    if not (names := view.state.silent_majority):
+    if not view.state.silent_majority:
         return ""
-    return _("If only the network has failed, {names} may be storing messages without the rest", names=", ".join(names))
+    return _("If only the network has failed, the others may be storing messages")
 
 
 def health_data(health: Health) -> dict[str, Any]:
