@@ -14,6 +14,7 @@ from tests.support.lenses import scripted
 
 marks_of = JavaScriptFunction(Path(__file__).with_name("marks.js"), seconds=60)
 _close_script = marks_of.closing_fixture()
+pytestmark = pytest.mark.processes
 OPENING = ("login ana", "run 0.2", "login bia", "run 0.2", "channel ana geral", "run 0.2")
 FAILURES = {
     "crash": (["crash s3", "disconnect s1 s3", "disconnect s2 s3"], ["restart s3"]),
