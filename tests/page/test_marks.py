@@ -1,5 +1,6 @@
 """Every mark of a lens stands for an event: the lenses' models (`marks.js`) against the truth of the simulator."""
 
+import itertools
 import random
 from pathlib import Path
 
@@ -23,6 +24,7 @@ FAILURES = {
 }
 MOMENTS = ([], ["hold s3 s1 append", "hold s3 s2 append"], ["hold s3 broker answers"], ["hold s1 s3", "hold s2 s3"])
 """How far a write gets before its coordinator fails."""
+CASES = list(itertools.product(MOMENTS, FAILURES.values()))
 
 
 def drawn(events):
@@ -30,12 +32,13 @@ def drawn(events):
 
 
 def failed_writes(seed):
-    """Return a run in which the coordinator fails during a write, and returns, once or twice."""
+    """Return a run in which the coordinator fails during a write, and returns, once or twice. The first seeds have
+    each case once."""
     chance, commands = random.Random(seed), list(OPENING)
-    for number in range(chance.randint(1, 2)):
-        failure, repair = FAILURES[chance.choice(sorted(FAILURES))]
+    cases = [CASES[seed]] if seed < len(CASES) else chance.choices(CASES, k=2)
+    for number, (moment, (failure, repair)) in enumerate(cases):
         write = f"publish {chance.choice(['ana', 'bia'])} geral text{number}"
-        steps = [*chance.choice(MOMENTS), write, "run 0.05", *failure, "release", "run 3", *repair, "run 3"]
+        steps = [*moment, write, "run 0.05", *failure, "release", "run 3", *repair, "run 3"]
         commands += [_with_s2_as_coordinator(step) for step in steps] if number else steps
     return scripted(3, *commands)
 
@@ -73,7 +76,9 @@ def check_writes(seed):
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(5), pytest.param(range(5, 100), marks=pytest.mark.nightly("further seeds"))], ids=["few", "many"]
+    "seeds",
+    [range(len(CASES)), pytest.param(range(len(CASES), 100), marks=pytest.mark.nightly("further seeds"))],
+    ids=["few", "many"],
 )
 def test_request_is_one_message_and_its_further_entries_are_repeats(seeds):
     repeat_counts = [check_writes(seed) for seed in seeds]
