@@ -14,7 +14,7 @@ class DiskChange(NamedTuple):
 
     step: Step
     line: int
-    count: int
+    count_after: int
     count_before: int
 
 

@@ -109,7 +109,7 @@ class _Teller:
 
         # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If
         # another coordinator than the text's own was behind that, tell how this coordinator was elected.
-        harmful_steps = [change.step for change in lost.changes if change.count == 0][:1] + list(evidence[1:])
+        harmful_steps = [change.step for change in lost.changes if change.count_after == 0][:1] + list(evidence[1:])
         first_win = self._win_behind(evidence[0])
         for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
             if win is None or win is first_win:
@@ -133,7 +133,7 @@ class _Teller:
         """
         nodes = {step.node for step in self._failure.evidence}
         nodes |= {change.step.node for change in copies.changes[:1]}
-        first_loss = next((change for change in copies.changes if change.count == 0), None)
+        first_loss = next((change for change in copies.changes if change.count_after == 0), None)
         for change in copies.changes:
             step = change.step
             fields = {"node": step.node, "text": describe(copies.text)}
@@ -142,9 +142,9 @@ class _Teller:
             if change.count_before == 0:
                 is_decisive = copies.text == self._failure.texts[0] and step.kind is StepKind.MESSAGE
                 yield Event(step, change.line, _("node {node} stores {text}", **fields), is_decisive)
-            elif change.count == 0 and copies.text == self._failure.texts[0]:
+            elif change.count_after == 0 and copies.text == self._failure.texts[0]:
                 yield Event(step, change.line, _("node {node} overwrites {text} on its disk", **fields))
-            elif change.count > change.count_before:
+            elif change.count_after > change.count_before:
                 yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
 
     def _memory_events(self, copies: DiskCopies) -> Iterator[Event]:
