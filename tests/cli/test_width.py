@@ -85,9 +85,10 @@ def test_slow_commands_fit(shown, typed):
     assert too_wide(shown(typed)) == []
 
 
-def test_learn_begins_with_one_screen_that_offers_the_rest(shown):
-    lines = shown("learn")
+@pytest.mark.parametrize(("command", "further_title"), [("learn", "Raft"), ("guide", "JetStream")])
+def test_list_begins_with_one_screen_that_offers_the_rest(shown, command, further_title):
+    lines = shown(command)
     assert len(lines) <= 22
     offered = lines[-1].rpartition("coreto ")[2].removesuffix("`.")
-    assert not any("figure-8" in line for line in lines)
-    assert any("figure-8" in line for line in shown(offered))
+    assert not any(further_title in line for line in lines)
+    assert any(further_title in line for line in shown(offered))

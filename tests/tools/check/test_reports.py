@@ -7,7 +7,9 @@ import pytest
 from msgspec.structs import replace
 
 from coreto.journal.traffic_events import Sent
+from coreto.output.line_wrapping import fit_line
 from coreto.output.spreadsheet import table_csv
+from coreto.texts import LANGUAGES, speaking
 from coreto.tools.check.classes.grades import Grade, grade_of
 from coreto.tools.check.programs.report import CheckReport, exit_status
 from coreto.tools.check.reports.drawing import events_of, picture_of_verdict
@@ -20,6 +22,7 @@ from coreto.tools.check.reports.formats import (
 )
 from coreto.tools.check.reports.pages import report_page
 from coreto.tools.check.reports.text_report import report_lines
+from tests.support.widths import COLUMNS, too_wide
 from tests.tools.check.broken_clients import BROKEN
 from tests.tools.check.recordings import good, judged
 
@@ -44,6 +47,15 @@ def test_report_of_a_broken_rule_contains_an_explanation_and_the_command_to_retr
     assert "      Retry: coreto check client --only C6 --seed 7 -- node client.js {user}" in lines
     assert "      See:   coreto open check-7.jsonl" in lines
     assert lines[-2:] == ["15 ok, 1 wrong (C6). 11 s.", "Limits during the check: 512 MiB."]
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_report_fits_a_terminal_and_keeps_its_command_in_one_line(report, language):
+    with speaking(language):
+        lines = [part for line in report_lines(report, is_narrow=True) for part in fit_line(line, COLUMNS)]
+    assert too_wide(lines) == []
+    assert any(line.startswith("      (part") for line in lines)
+    assert any(line.endswith("coreto check client --only C6 --seed 7 -- node client.js {user}") for line in lines)
 
 
 def test_characters_of_a_field_are_shown_below_its_bytes(report):

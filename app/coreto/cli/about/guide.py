@@ -13,7 +13,7 @@ from coreto.cli.statuses import DONE, FAILED, USAGE
 from coreto.output.control_characters import write_lines
 from coreto.output.json_data import data_of
 from coreto.output.markdown import COLUMNS_MAX, hanging_indent, markdown_lines, underlined
-from coreto.output.results import Column, Done, Rows
+from coreto.output.results import ALL_WORDS, Column, Done, Rows
 from coreto.teaching.manual import Chapter, chapters, documents, find_chapter, questions, with_sources
 from coreto.texts import LANGUAGES, _, choose_language, speaking
 
@@ -27,10 +27,13 @@ def run_guide(options: argparse.Namespace) -> int:
     if options.save:
         return _save(pages, options)
     all_chapters = list(chapters(pages, choose_language(options.lang, os.environ)))
-    if options.name is None:
+    if options.name is None or options.name.lower() in ALL_WORDS:
         rows = tuple((chapter.name, chapter.title) for chapter in all_chapters)
         title = _("Chapters: {count}. Read one with `coreto guide NAME`.", count=len(rows))
-        table = Rows(title, (Column("name", _("name")), Column("title", _("title"))), rows)
+        headings = Column("name", _("name")), Column("title", _("title"))
+        names = [chapter.name for chapter in all_chapters]
+        brief = Rows(title, headings[:1], ((names,),), _("To see their titles, run `coreto guide all`."))
+        table = Rows(title, headings, rows, brief=None if options.name else brief)
         show(table, data_of(table), as_json=options.json)
         return DONE
     chapter = find_chapter(options.name, all_chapters)

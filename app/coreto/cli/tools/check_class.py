@@ -78,7 +78,7 @@ def run_system(options: argparse.Namespace) -> int:
         file_lines = [_("The page: {file}", file=results_folder / PAGE)]
         if not report.error_text:
             file_lines.append(_("The replay: coreto open {file}", file=results_folder / REPLAY))
-        show_lines([*report_lines(report), *group.notes, *file_lines])
+        show_lines([*report_lines(report, is_narrow=sys.stdout.isatty()), *group.notes, *file_lines])
     return class_status([group])
 
 

@@ -55,7 +55,7 @@ def run_one(options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [as_json(report_data(report))])
     else:
-        show_lines(report_lines(report, journal))
+        show_lines(report_lines(report, journal, is_narrow=sys.stdout.isatty()))
     return exit_status([report])
 
 

@@ -37,8 +37,9 @@ _COUNTS: dict[Result, str] = {
 }
 
 
-def report_lines(report: Report, journal: str = "") -> Iterator[str]:
-    """Yield the lines of a report. `journal` is the name of the file with the record of the check."""
+def report_lines(report: Report, journal: str = "", *, is_narrow: bool = False) -> Iterator[str]:
+    """Yield the lines of a report. `journal` is the name of the file with the record of the check.
+    `is_narrow`: the lines will be wrapped, so the part of the assignment stands below a headline, not beside it."""
     if report.error_text:
         yield summary(report)
         yield from (f"{INDENT}{line}" for line in error_lines(report))
@@ -49,9 +50,9 @@ def report_lines(report: Report, journal: str = "") -> Iterator[str]:
     for result in EXPLAINED_RESULTS:
         for verdict in report.verdicts:
             if verdict.result == result:
-                yield from verdict_lines(verdict, report, journal)
+                yield from verdict_lines(verdict, report, journal, is_narrow=is_narrow)
                 yield ""
-    yield from _open_lines(report)
+    yield from _open_lines(report, is_narrow=is_narrow)
     yield from _system_lines(report) if isinstance(report, SystemReport) else _dialect_lines(report)
     yield summary(report)
     if isinstance(report, CheckReport):
@@ -76,9 +77,13 @@ def error_lines(report: Report) -> tuple[str, ...]:
     return report.error_lines if isinstance(report, SystemReport) else ()
 
 
-def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Iterator[str]:
+def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "", *, is_narrow: bool = False) -> Iterator[str]:
     """Yield the lines about one rule."""
-    yield f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE_COLUMNS}} {verdict.part}".rstrip()
+    heading = f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE_COLUMNS}}"
+    if is_narrow and verdict.part:
+        yield from (heading.rstrip(), f"{INDENT}({verdict.part})")
+    else:
+        yield f"{heading} {verdict.part}".rstrip()
     demand = verdict.demand if verdict.result == "wrong" else ""
     yield from (
         f"{INDENT}{line}" for line in (decision_sentence(verdict), verdict.remark, verdict.cause, demand) if line
@@ -156,7 +161,7 @@ def _stop_lines(report: SystemReport) -> Iterator[str]:
         yield ""
 
 
-def _open_lines(report: Report) -> Iterator[str]:
+def _open_lines(report: Report, *, is_narrow: bool) -> Iterator[str]:
     """Yield the rules without a verdict. Those that lack it for the same reason share one line."""
     for result in ("no verdict", "not reached"):
         verdicts_by_cause: dict[str, list[AnyVerdict]] = {}
@@ -165,7 +170,7 @@ def _open_lines(report: Report) -> Iterator[str]:
                 verdicts_by_cause.setdefault(verdict.cause, []).append(verdict)
         for cause, verdicts in verdicts_by_cause.items():
             if len(verdicts) == 1:
-                yield from verdict_lines(verdicts[0], report)
+                yield from verdict_lines(verdicts[0], report, is_narrow=is_narrow)
             else:
                 yield f"{MARKS[result]} {', '.join(verdict.rule for verdict in verdicts)}: {cause}"
                 lines = (
