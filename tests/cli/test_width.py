@@ -23,7 +23,7 @@ FURTHER = (
     "play figure-8 --to-the-end", "guide", "guide ten-minutes", "check list", "check list C6", "up --nonsense",
 )  # fmt: skip
 
-pytestmark = pytest.mark.parametrize("language", LANGUAGES)
+pytestmark = [pytest.mark.processes, pytest.mark.parametrize("language", LANGUAGES)]
 
 
 def examples(*places):

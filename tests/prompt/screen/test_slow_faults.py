@@ -1,8 +1,10 @@
 """At a terminal, a cure does not wait until a slow server has confirmed a fault."""
 
+import re
 import threading
 from contextlib import closing
 
+import pytest
 from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.chat import NetworkChat
@@ -14,6 +16,7 @@ from tests.support.running import plan, running
 from tests.support.waiting import STATE_SECONDS
 
 
+@pytest.mark.processes
 def test_help_and_heal_begin_while_a_pause_waits_for_a_slow_disk(monkeypatch):
     monkeypatch.setattr("coreto.launcher.admin.injector.COMMAND_TIMEOUT", 0.2)
     is_writing, delay_write = threading.Event(), StorageFaults._delay_write
@@ -30,11 +33,10 @@ def test_help_and_heal_begin_while_a_pause_waits_for_a_slow_disk(monkeypatch):
                 assert is_writing.wait(STATE_SECONDS)
                 ana.sees("✓ <ana> oi")
                 ana.types("/pause s1\r/help\r/heal\r/resume s1\r")
-                screen = ana.sees("ana> /resume s1")
             finally:
                 ana.types("/slow-disk s1 0\r/quit\r")
                 ana.leaves()
-    since_pause = screen.partition("ana> /pause s1\n")[2]
-    assert since_pause.startswith("ana> /help\n"), screen
-    assert since_pause.index("ana> /heal") < since_pause.index("ana> /resume")
-    assert "The pause of s1 was ended by a later command." in ana.screen.text()
+    screen = ana.screen.text()
+    before_answer, answer, _rest = screen.partition("The pause of s1 was ended by a later command.")
+    assert answer, screen
+    assert re.findall(r"^ana> /(\S+)", before_answer, re.MULTILINE)[1:5] == ["pause", "help", "heal", "resume"], screen
