@@ -412,7 +412,7 @@ def _form(step: Step) -> int | None:
 
 def _of_lines(step: Step) -> str:
     """Return " (lines passed: …)", for a step whose mistake is something that it did not do, and so has no one line."""
-    return f" ({_('lines passed: {lines}', lines=_short(step.line_ranges))})" if step.lines else ""
+    return " (" + _("lines passed: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
 
 
 def _assignments(values: dict[str, str]) -> str:
