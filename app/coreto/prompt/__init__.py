@@ -1,4 +1,8 @@
-"""The prompt for chatting and for controlling the cluster."""
+"""The prompt for chatting and for controlling the cluster.
+
+A typed line goes from `screen` to `interpreter`, which parses it and calls its function in `commands`. That function
+uses the `ChatSession`, and returns a result (`output.results`), which `screen` prints. `run.py` starts all this.
+"""
 
 RESTART_CLUSTER = -1
 """Returned instead of an exit status if the user restarts a stopped cluster with /up."""

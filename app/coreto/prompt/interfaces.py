@@ -1,7 +1,11 @@
-"""The interfaces through which the prompt uses the cluster; `coreto.client` implements them.
+"""The interfaces through which the prompt uses the cluster, and stores data on this computer.
 
-Only one thread at a time may send requests. The exceptions: another thread may call `check_cluster` and `names`, one
-more thread may use `background`, and any thread may ask about the cluster, and call `arrivals` and `give_up`.
+`ChatConnection` is the main one: `client.chat.NetworkChat` implements it. `Memory` is what the prompt keeps in local
+files, and `chat.saved_users.FileMemory` implements it.
+
+Only one thread at a time may send requests through a `ChatConnection`. The exceptions: another thread may call
+`check_cluster` and `names`, one more thread may use `background`, and any thread may ask about the cluster, and call
+`arrivals` and `give_up`.
 """
 
 from __future__ import annotations
@@ -181,13 +185,15 @@ class ChatConnection(ConversationStore, Protocol):
         """Protect a name; return its code."""
 
     def claim(self, user: str, code: str) -> Mapping[str, Any]:
-        """Ask the teacher for a protected name. The reply has the request's `digits`, and its `seconds`."""
+        """Ask the teacher to make `code` the code of a protected name. The reply has the `digits` by which the teacher
+        recognises this request, and the `seconds` until it expires."""
 
     def has_code(self, user: str, code: str) -> bool:
         """Whether this is the code of a name now. Call it from the thread that uses `background`."""
 
     def admitted_names(self) -> Sequence[str]:
-        """Return the names that are with a device which the teacher has admitted, but not confirmed."""
+        """Return the names that the teacher has given out with `/class admit`, and has not confirmed since. Their
+        holders cannot read the earlier private messages (see `names.teacher_answers`)."""
 
     def protected_names(self) -> Sequence[str]:
         """Return the protected names."""
@@ -301,7 +307,11 @@ class ChatConnection(ConversationStore, Protocol):
     def check_cluster(
         self, memory: CheckMemory | None = None, processes: Processes | None = None, *, is_regular: bool = False
     ) -> CheckResult:
-        """Ask the cluster for its state now. May be called from any thread."""
+        """Ask the cluster for its state now. May be called from any thread.
+
+        `memory` comes from the result of the previous check, and `processes` is the supervisor's report of its roles.
+        `is_regular`: whether this is the periodic check, and not one for a typed command.
+        """
 
     def names(self) -> tuple[Sequence[str], Sequence[str]]:
         """Return all users, and all channels."""

@@ -57,6 +57,9 @@ def run_prompt(
     If `user` is None, log in the last user or ask for a name; in a script, log nobody in. If `channel` is None, open
     the latest conversation; in a script, open none. `is_host`: whether the cluster stops when this prompt is closed.
     `on_close` receives the user who is logged in at the end, or an empty string.
+
+    `script` is read in place of `stdin`. `history_file` keeps the typed lines; the file `plain` beside it exists if the
+    user has chosen line mode. For `memory`, `control` and `remote_journal`, see `ChatSession`.
     """
     is_person = script is None and stdin.isatty() and stdout.isatty()
     is_plain = is_plain or as_data or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
@@ -72,13 +75,13 @@ def run_prompt(
         session.remote_journal = remote_journal
         if is_person and not as_data:
             _prepare_for_person(session, memory, channel or "")
-            channel = None  # the login opens it
+            channel = None  # no /join is needed: the login opens `session.start_channel`
             if user is None and memory:
                 user = memory.latest()
         session.asks_name = not user
         first_commands = _first_commands(user, channel)
         if control is not None:
-            with suppress(ClientError):  # a command that needs it will say so
+            with suppress(ClientError):  # a command that needs the supervisor reports the error itself
                 session.attach(control)
         if terminal is not None:
             status = _run_terminal(session, terminal, welcome, first_commands, history_file, no_color=no_color)
@@ -153,7 +156,7 @@ def _open_terminal(stdin: TextIO, stdout: TextIO) -> tuple[Input, Output] | None
     try:
         terminal_input = create_input(stdin)
         terminal_output = create_output(stdout)
-    except Exception:  # each kind of terminal has its own errors; whole lines can be written to all of them
+    except Exception:  # each kind of terminal raises its own errors; the caller falls back to line mode
         return None
     if isinstance(terminal_output, Vt100_Output):
         # A terminal might report the position of its cursor after more text was written. Drawing at that old position

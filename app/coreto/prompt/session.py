@@ -2,6 +2,8 @@
 
 - The user may have *joined* many conversations, and one of them is *open*. To *follow* a channel is to subscribe to it.
 - Only a prompt on the computer of `coreto up` has `control`, the connection for injecting faults.
+- A *check* asks the cluster for its state (`cluster.watcher`). A *notice* is a sentence that the prompt shows by
+  itself, between the results of commands (`cluster.notices`).
 """
 
 from __future__ import annotations
@@ -63,7 +65,7 @@ class Mode(Enum):
     SCRIPT = auto()
     """A file or a pipe."""
     ONE_COMMAND = auto()
-    """`coreto exec`. The session has seen nothing of the past."""
+    """`coreto exec`. The session lasts for one command, so it has collected no notices and no unread counts."""
 
 
 class ChatSession:
@@ -91,6 +93,7 @@ class ChatSession:
         self.known_names_lock = threading.Lock()
         """Held while `known_names` is replaced: commands and the regular check change it from different threads."""
         self.view = DisplayOptions(all=not interactive)
+        """The options of /show. The state of the cluster, a `ClusterView`, is in `cluster`."""
         self.watcher = ClusterWatcher(chat, self._on_new_view)
         self.on_progress: Callable[[str], None] = lambda _doing: None
         """Called with the progress of a long command."""
@@ -109,10 +112,12 @@ class ChatSession:
         self.notices = Notices()
         self.own_messages = OwnMessages()
         self.last_sent: ChatMessage | None = None
+        """The latest message from this prompt that the servers have stored."""
         self.unconfirmed_text = ""
         """The text of a message after `last_sent`, if the servers have refused it or have not replied."""
         self.resume_counts: Counter[str] = Counter()
-        """How often /resume or /restart was typed for each role."""
+        """How often /resume or /restart was typed for each role. A /pause compares the counts before and after its
+        request, to notice that a later command has already ended the pause."""
         self.plain_file: Path | None = None
         """A file that exists if the prompt should always start in line mode."""
         self.is_host = False
@@ -122,7 +127,8 @@ class ChatSession:
         self.pending_command = ""
         """The command that is executed if the user answers yes."""
         self.offered_readings: Sequence[Reading] = ()
-        """The readings of the previous line, while the prompt asks which user it means."""
+        """The possible meanings of the previous line, while the prompt asks which user it names (see
+        `interpreter.spaced_names`)."""
         self.postponed_login = ""
         """The user whose login has failed because the cluster could not store it."""
         self.queued_commands: deque[str] = deque()
@@ -149,7 +155,7 @@ class ChatSession:
 
     @property
     def is_watched(self) -> bool:
-        """Whether `refresh` is called regularly."""
+        """Whether the prompt checks the cluster regularly (`refresh`), so that `cluster` is recent."""
         return self.mode in (Mode.TERMINAL, Mode.LINE_MODE)
 
     @is_watched.setter
@@ -267,7 +273,7 @@ class ChatSession:
         self.user = ""
 
     def enter(self, conversation: str, limit: int) -> Scan[HistoryRow]:
-        """Subscribe to a channel or direct chat, open it, and return its latest messages."""
+        """Subscribe to a channel or direct chat, open it, and return its latest `limit` messages."""
         self.arrivals.entering = conversation
         try:
             scan = self._subscribe_and_read(conversation, limit)
@@ -323,7 +329,8 @@ class ChatSession:
         """
         former_refusal = self.read_sync.name_refusal
         self.read_sync.synchronize(self.chat.background, self.open_conversation, self.known_names.joined, self.ignored)
-        if self.read_sync.name_refusal not in ("", former_refusal):  # no direct messages arrive either
+        if self.read_sync.name_refusal not in ("", former_refusal):
+            # The servers no longer accept the name here. Without a notice, direct messages would just stop arriving.
             self.notices.add(self.read_sync.name_refusal)
         with suppress(ClientError):  # the next call tries again
             self._check_name_request()
@@ -343,7 +350,10 @@ class ChatSession:
             self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=request.user))
 
     def stop_syncing(self) -> None:
-        """Send the read positions to the servers one last time, before the user logs out or the prompt closes."""
+        """Send the read positions to the servers one last time, before the user logs out or the prompt closes.
+
+        The requests run in another thread, so that they can be cancelled after `LEAVING_SECONDS`.
+        """
         if not self.read_sync.is_on:
             return
         self.save_user()
@@ -408,7 +418,7 @@ class ChatSession:
         except GivenUpError:
             if is_cancelled():
                 raise
-            # Otherwise the user is leaving.
+            # Otherwise the closing prompt has cancelled the background requests, which is no error.
 
     def refresh_faults(self, *, is_reported: bool = True) -> None:
         """Read the faults in force, without waiting for the next check. For `is_reported`, see `check_cluster`."""
@@ -426,7 +436,7 @@ class ChatSession:
         try:
             return self.control.in_force()
         except GivenUpError:
-            raise  # or a killed role would count as one that has crashed
+            raise  # the user has cancelled; None would say that the supervisor does not answer
         except ClientError:
             return None
 
@@ -489,7 +499,7 @@ class ChatSession:
         try:
             return scan_latest(lambda count: self.chat.history(channel=channel, limit=count), limit, self.ignored)
         except RefusedError as refusal:
-            if refusal.rule:  # only Coreto's servers name a rule
+            if refusal.rule:  # a refusal without a rule is from an external server, which may lack `history`
                 raise
             return None
 

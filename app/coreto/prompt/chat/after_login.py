@@ -37,14 +37,16 @@ def resume_conversations(session: ChatSession, login_index: int) -> Done | Messa
     state = _state_on_servers(session, saved_user) if login_index else None
     is_new = state is not None and _is_blank(state)
     if state is not None:
-        if is_new:  # direct messages from before the first login here were read elsewhere
+        if is_new:  # the servers have no read positions yet, so all that came before this login counts as read
             state = msgspec.structs.replace(state, places=())
             session.unread_counts.mark_all_read(login_index)
         _restore(session, state)
     elif has_old_file:
-        session.memory = None  # the file stays as it is until servers can take it over
+        # These servers cannot import the old file. `save_user` would overwrite it, and lose its read positions.
+        session.memory = None
     session.save_user()
-    is_back = state is not None and not is_new  # a saved user may come from other servers at the same address
+    # `saved_user` does not show that the user was here before: another cluster may have had the same address.
+    is_back = state is not None and not is_new
     greeting = _greeting(session, is_back=is_back, is_first=is_new or has_old_file)
     latest_conversation = next(iter(session.known_names.joined), HOME)
     result = _join_or_go_home(session, session.start_channel or latest_conversation)
@@ -98,12 +100,13 @@ def _import_old_file(session: ChatSession, saved_user: SavedUser) -> None:
                 session.user, conversation, read=saved_user.read.get(conversation, 0), joined=joined
             )
         except RefusedError as refusal:
-            if not refusal.rule.endswith("_unknown"):
+            if not refusal.rule.endswith("_unknown"):  # skip a channel or user that does not exist
                 raise
 
 
 def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
-    """`is_first`: whether the servers had nothing stored about this user."""
+    """`is_back`: whether the servers have stored conversations of this user. `is_first`: whether they had none before
+    this login. After the import of an old file, both are true."""
     user = session.user
     sentences = [_("Welcome back, {user}.", user=user) if is_back else _("Welcome, {user}.", user=user)]
     if session.read_sync.is_on and (name_notice := name_greeting(session, is_first=is_first)):

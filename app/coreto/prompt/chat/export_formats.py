@@ -62,6 +62,7 @@ def _line_by_line(format_message: Callable[[ChatMessage], str]) -> Callable[[Ite
 
 
 def _as_json(message: ChatMessage) -> str:
+    # Escapes are used only for a text with control or invisible characters; other texts keep their accents.
     return json.dumps(message_data(message), ensure_ascii=not message.message.isprintable())
 
 

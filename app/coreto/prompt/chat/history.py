@@ -54,6 +54,7 @@ def _last_position(session: ChatSession, conversation: str, rows: Sequence[Histo
 def _row_as_chat_message(user: str, conversation: str, row: HistoryRow) -> ChatMessage:
     if not conversation.startswith("@"):
         return chat_message_of(row, conversation, direct=False)
+    # A row does not name its recipient. The user's own messages went to `peer`, and all others to the user.
     peer = conversation[1:]
     receiver = user if peer == user or row.user != user else peer
     return chat_message_of(row, receiver, direct=True)

@@ -73,6 +73,7 @@ class Arrivals:
         self._backlog: deque[ReceivedMessage | ChannelChange] = deque()
         """What has arrived, and has not been processed yet."""
         self._to_show: list[ChatMessage] = []
+        """Processed messages that the next `take` returns."""
         self._last_indexes: dict[str, int] = {}
         """The log index of the latest shown message of each conversation."""
         self._last_seqs: dict[str, int] = {}
@@ -85,7 +86,7 @@ class Arrivals:
         self._last_seqs[conversation] = seq
 
     def clear(self) -> None:
-        """Forget all positions, because another cluster has other ones."""
+        """Forget all log indexes and numbers. Call this when another cluster answers, which counts anew."""
         self._last_indexes = {}
         self._last_seqs = {}
 
@@ -138,7 +139,8 @@ class Arrivals:
             self._held_back.append(change)
         elif channel not in self._session.known_names.joined:
             if change.change == "rename" and text not in (*self._session.known_names.joined, self.entering):
-                self._session.chat.unfollow(text)  # the user left while the subscription was moving
+                # The user has left the channel, but its subscription had already moved to the new name.
+                self._session.chat.unfollow(text)
         elif change.change == "rename":
             self._rename(channel, text)
             self._announce(_("The channel {channel} is now called {name}.", channel=channel, name=text), change)
@@ -176,8 +178,8 @@ class Arrivals:
             self._session.open_conversation = new_name
 
     def drop(self, channel: str) -> None:
-        """Forget a channel that no longer has this name. Unlike `leave`, tell neither the servers nor the inbox: the
-        name may belong to another channel by now."""
+        """Forget a channel that no longer has this name. Unlike `ChatSession.leave`, neither unsubscribe nor report
+        to the servers that the user has left: the name may belong to another channel by now."""
         self._session.read_sync.forget(channel)
         self._last_indexes.pop(channel, None)
         with self._session.known_names_lock:
@@ -224,7 +226,7 @@ class Arrivals:
 
     def _record_arrival(self, message: ReceivedMessage, conversation: str) -> bool:
         """Record that a message has arrived, and return whether this is the first time."""
-        # Numbers begin again in the next channel with the same name, but log indexes always increase.
+        # Compare log indexes, which always increase. `seq` begins again if a channel is deleted and created anew.
         if not message.confirmed or not message.index:
             return True
         last_index = self._last_indexes.get(conversation, 0)

@@ -64,6 +64,7 @@ def _with_topic(session: ChatSession, conversation: str) -> str:
 def _create_channel(session: ChatSession, channel: str) -> Done | Messages:
     similar_name = nearest(channel, [name for name in session.known_names.channels if name != channel])
     try:
+        # The default channel gets no creator, so it does not belong to the user who happens to log in first.
         session.chat.create_channel(channel, "" if channel == HOME else session.user)
     except RefusedError as error:
         if error.rule == "name_is_user":

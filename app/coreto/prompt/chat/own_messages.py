@@ -1,7 +1,10 @@
 """Shows each of the user's own messages only once, in its place among the other messages.
 
 A message that the user sends also arrives through the subscription, before or after the reply to the request. The
-message is shown when it and the reply have arrived. If it does not arrive in time, it is shown anyway.
+subscription delivers all messages in the servers' order, so the message is shown when it arrives there. If it has not
+arrived `ARRIVAL_TIMEOUT` after the reply, it is shown anyway, and its late arrival is skipped.
+
+The sender calls `begin` before the request, and `end` or `abandon` after it. The receiver calls `recognise`.
 """
 
 from __future__ import annotations
@@ -58,7 +61,7 @@ class OwnMessages:
         self._already_shown: dict[MessageKey, None] = {}
         """Messages that were shown before they arrived. Like `_maybe_stored`, this is a set that keeps its order."""
         self._maybe_stored: dict[_Outgoing, None] = {}
-        """Messages that may have been stored."""
+        """Messages whose request got no reply. They may still arrive, and are then recognised by their text."""
 
     def begin(self, topic: str, text: str) -> None:
         """Record that a message is being sent."""
@@ -89,7 +92,8 @@ class OwnMessages:
             self._sending = None
 
     def recognise(self, topic: str, seq: int, text: str) -> Origin:
-        """Handle a message by this user that arrived through the subscription."""
+        """Return where a message by this user was sent, which has arrived through the subscription. Call this once for
+        each message."""
         with self._lock:
             if (topic, seq) in self._already_shown:
                 del self._already_shown[topic, seq]

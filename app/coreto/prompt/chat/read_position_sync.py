@@ -33,7 +33,8 @@ class ReadPositionSync:
         self._index = 0
         """Log index up to which this prompt knows the changes at the user's other prompts."""
         self._counted_without: tuple[str, ...] = ()
-        """The users who were ignored at the last synchronization. After a change, everything is counted anew."""
+        """The users who were ignored at the last synchronization. The servers leave their messages out of the unread
+        counts, so after a change of this list the prompt asks for the counts of all conversations again."""
         self._last_action_at = float("-inf")
         """When the user last did something, apart from the login."""
         self.name_refusal = ""
@@ -89,7 +90,8 @@ class ReadPositionSync:
         self.name_refusal = ""
         if user != self._user:
             return  # logged out meanwhile
-        # An update is refused if a later message has arrived meanwhile. Then ask from the same index next time.
+        # `update` skips a conversation if a message has arrived that is newer than the servers' count. Then `_index`
+        # stays, so that the next synchronization asks for that conversation again.
         were_applied = [self._unread_counts.update(conversation, state.index) for conversation in state.places]
         if all(were_applied):
             self._counted_without = ignored
@@ -101,6 +103,7 @@ class ReadPositionSync:
         read_positions = self._unread_counts.unstored_positions(open_conversation)
         # True for each conversation that was joined or opened, and False for each that was left.
         join_changes = {conversation: False for conversation in self._joined if conversation not in joined}
+        # `joined` has the most recent conversation first, so this loop reaches that one last.
         for conversation in reversed(joined):
             if conversation not in self._joined or self._was_opened(conversation, joined):
                 join_changes[conversation] = True
@@ -110,7 +113,7 @@ class ReadPositionSync:
                     user, conversation, read=read_positions.get(conversation, 0), joined=join_changes.get(conversation)
                 )
             except RefusedError as refusal:
-                if not refusal.rule.endswith("_unknown"):  # the conversation was removed
+                if not refusal.rule.endswith("_unknown"):  # skip a conversation that was removed
                     raise
         self._unread_counts.mark_stored(read_positions)
         self._joined = joined

@@ -1,7 +1,7 @@
 """Stores who last used the prompt, the users that each user ignores, and the codes of protected names.
 
 Each user has one file, and all prompts on this computer use it. While a user is logged in at a prompt, that prompt
-locks the user's file.
+locks the user's file. A second prompt thus sees that the user is busy, and does not log in as that user by itself.
 """
 
 from __future__ import annotations
@@ -24,7 +24,10 @@ BYTES_MAX = 1_000_000
 
 
 class FileMemory:
-    """A folder with `NAME.json` and `NAME.lock` for each user; NAME is a hash of the user's name."""
+    """A folder with `NAME.json` and `NAME.lock` for each user; NAME is a hash of the user's name.
+
+    It implements `interfaces.Memory`, which explains the methods.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

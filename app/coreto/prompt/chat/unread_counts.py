@@ -24,7 +24,8 @@ class ReadState(msgspec.Struct):
     last_index: int = 0
     """Position of the last message that was received or shown."""
     counted_up_to: int = 0
-    """The servers have already counted the messages up to this position."""
+    """The servers' count, which `unread` began with, covers the messages up to this position. If one of those arrives
+    later, it is not counted again."""
     unread: int = 0
     mentions: int = 0
 
@@ -108,11 +109,12 @@ class UnreadCounts:
             ]
         return sorted(unread, key=lambda entry: not entry.mentions)
 
-    # What the servers have.
+    # Synchronization with the servers (see `read_position_sync`).
 
     def mark_all_read(self, index: int) -> None:
         """Mark all messages up to a log index as read, in every conversation."""
         with self._lock:
+            # The next synchronization sends this entry to the servers, for which an empty name means all conversations.
             self._states[""] = ReadState(index)
 
     def update(self, server_state: PlaceState, index: int) -> bool:
@@ -125,6 +127,7 @@ class UnreadCounts:
             if state.last_index > index:
                 return False
             state.stored = max(state.stored, server_state.read)
+            # If the user has read further at this prompt, the servers' counts include messages that are read already.
             if server_state.read >= (state.read or 0):
                 state.read = server_state.read
                 state.counted_up_to = index

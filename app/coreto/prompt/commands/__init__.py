@@ -1,4 +1,7 @@
-"""The commands of the prompt: each is one function, in the file of its group."""
+"""The commands of the prompt: each is one function, in the file of its group.
+
+`interpreter.command_definition` explains the decorator `@command`.
+"""
 
 # Importing a file adds its commands, in the order that /help shows.
 from coreto.prompt.commands import chat, cluster, faults_and_learning, chat_extras, prompt, teacher  # noqa: F401, I001

@@ -176,8 +176,8 @@ def _send(
 ) -> Sent:
     """Send a message with `request`. `topic` is its channel or its recipient.
 
-    The message may also arrive through the subscription, so `own_messages` is told of each step, and has it shown only
-    once.
+    The message may also arrive through the subscription. `own_messages` records each step, so that the message is shown
+    only once.
     """
     session.own_messages.begin(topic, text)
     session.unconfirmed_text = text
@@ -244,7 +244,7 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
     except RefusedError as error:
         if error.rule != "channel_unknown" or not session.user or place not in session.chat.users():
             raise
-        return _history(session, f"@{place}", count)
+        return _history(session, f"@{place}", count)  # the name is a user's, typed without @
     if not scan.scanned:
         return Done(_empty_history_text(place))
     if not scan.visible:
@@ -275,6 +275,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
         session.progress = _("searching the history ({percent} %)", percent=int(fraction * 100))
 
     search = partial(session.chat.search, session.user, text, places=conversations, progress=report_progress)
+    # One result more than is shown reveals whether there are older ones.
     scan = scan_latest(lambda count: search(limit=count), SEARCH_RESULTS_MAX + 1, session.ignored)
     matches = scan.visible
     conversation_names = ", ".join(conversations) or _("the whole chat")

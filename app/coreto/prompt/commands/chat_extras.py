@@ -20,7 +20,8 @@ from coreto.prompt.written_files import write_parts
 from coreto.texts import N_, _, plural
 
 FETCH_SECONDS = 1.0
-"""Time for older windows to fetch the message about a new name; they ask for it under the former name."""
+"""Seconds between announcing a channel's new name and renaming it. Prompts of an old release (see `_has_older_forms`)
+fetch the announcement under the former name, which works only until the rename."""
 
 
 @command("/protect", N_("protect your name, or show its code"), "/protect", also="code proteger codigo")
@@ -37,6 +38,7 @@ def _channel(session: ChatSession, channel: str) -> Done | Messages:
                 name=channel,
             )
         )
+    # `join` creates a missing channel. But for the former name of a renamed channel, it would open that channel.
     if session.opens_conversations and channel not in session.chat.renamed_channels():
         return join(session, channel)
     try:
@@ -85,7 +87,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     user = session.require_user()
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
-    if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
+    if _has_older_forms(session):  # old prompts do not follow a rename, so send them a message first
         announcement = _("renames this channel to {name}: type /join {name}", name=name)
         session.chat.publish(user, former_name, f"* {user} {announcement}")
         time.sleep(FETCH_SECONDS)
@@ -128,7 +130,8 @@ def _delete(session: ChatSession, channel: str) -> Done:
 
 
 def _has_older_forms(session: ChatSession) -> bool:
-    """Whether the cluster serves prompts of release 048bf916, which learn of a change only through a message."""
+    """Whether the cluster runs with `--older-forms`, for programs of the early release 048bf916. Its prompts learn of a
+    new topic or name only through a chat message."""
     return session.chat.status().get("older_forms") is True
 
 

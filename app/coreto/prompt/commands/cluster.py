@@ -1,7 +1,7 @@
 """The commands for the cluster behind the chat: servers, members, clocks, and their history.
 
 A *survey* asks every live server for its status. `session.control` is the connection to `coreto up`, and None at a
-prompt on another machine.
+prompt on another machine. The tables and sentences of these commands are made in `prompt.cluster`.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
 HEARTBEAT_WAIT = 0.4
-"""Seconds in which every server sends some heartbeats."""
+"""Seconds that /trace waits for heartbeats; every server sends several in this time."""
 MEASURE_SECONDS = 1.0
 """Seconds between the two measurements that give a rate."""
 CLOCK_COLUMNS = (
@@ -72,6 +72,7 @@ CLOCK_COLUMNS = (
 )
 """The columns of /clocks."""
 BRIEF_CLOCK_COLUMNS = ("name", "offset", "adjustment", "error")
+"""The columns of /clocks that a person at a terminal sees, unless `all` is typed."""
 LOG_DEFAULT = 20
 """Notices shown by /log without a number."""
 TRACE_DEFAULT = 20
@@ -133,7 +134,11 @@ def _status(session: ChatSession, server: str = "") -> Rows | Facts:
 
 
 def _status_reply(session: ChatSession) -> dict[str, Any]:
-    """Return the reply of the latest check. That is anonymous, so add what a server tells only the teacher."""
+    """Return the `status` reply of the latest check.
+
+    A check sends its request anonymously, so the reply lacks what only the teacher may see: who asks for a name, and
+    who is muted. If there are such details, ask again through the user's own connection.
+    """
     reply = dict(session.watcher.result.reply)
     moderation = reply.get("moderation")
     has_private_details = reply.get("requested") or (isinstance(moderation, dict) and moderation.get("muted"))
@@ -209,7 +214,9 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
 @command("/remove SERVER", N_("turn a voter into a learner"), "/remove s4", "/remove 4", also="remover")
 def _remove(session: ChatSession, server: str) -> Done:
     if session.control is not None:
-        session.control.refuse_resting(server)
+        session.control.refuse_resting(
+            server
+        )  # a server that was stopped when it lost its vote cannot be removed again
     name, members = session.chat.remove(_named(session, server))
     _advise_spare_key(session, members)
     return removal_result(name, members)
@@ -321,7 +328,11 @@ def _named(session: ChatSession, server: str) -> str:
 
 
 def _confirmed_coordinator(session: ChatSession) -> str:
-    """Raise `ClientError` if no server answers. Only for servers that others wrote does the word of one count."""
+    """Return the coordinator that a check of the cluster confirms, or an empty string.
+
+    External servers report no voters, so for them return the name that one server replies. Raise `ClientError` if no
+    server answers.
+    """
     named_coordinator = str(session.chat.election().get("coordinator") or "")
     view = session.check_cluster()
     return view.coordinator if view.voters else named_coordinator
@@ -438,7 +449,8 @@ def brief_table(title: str, steps: Sequence[tuple[Event, str]], question: str) -
     columns = Column("when", _("when")), Column("what", _("what happened"))
     rows = tuple((_event_time(event.time), description) for event, description in steps)
     table = Rows(title, columns, rows, _("Every step: {command} all", command=question))
-    while len(table.rows) > 1 and not fits_screen(table, spare_rows=2):  # in trouble, the status has 3 rows
+    # While the cluster has a problem, the status line may take three rows instead of one.
+    while len(table.rows) > 1 and not fits_screen(table, spare_rows=2):
         table = msgspec.structs.replace(table, rows=table.rows[1:])
     return table
 
@@ -466,7 +478,8 @@ def index_of(session: ChatSession, text: str = "") -> int:
 
 
 def _index_of_late_message(session: ChatSession) -> int:
-    """The latest message got no reply. Raise `ChatError`, unless it has arrived with its ✓ since."""
+    """Return the log index of the user's latest message, which was refused or got no reply. The index is known only if
+    the message has arrived through the subscription since; otherwise raise `ChatError`."""
     text = session.unconfirmed_text
     previous_index = session.last_sent.index if session.last_sent else 0
     for message in reversed(tuple(session.shown_messages)):
@@ -497,9 +510,10 @@ def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     journal = session.need_journal()
     limit = int(count or TRACE_DEFAULT)
     events = journal.events(limit, traffic=bool(what))
-    # Heartbeats are recorded only while somebody looks. If there is no recent one, wait for some, and ask again.
+    # Heartbeats are normally left out of the journal. A request for messages, such as the one above, has them recorded
+    # for a while. So if there is no recent heartbeat, wait for some, and ask again.
     if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
-        cancellation.sleep(HEARTBEAT_WAIT)  # that request has begun their recording
+        cancellation.sleep(HEARTBEAT_WAIT)
         events = journal.events(limit, traffic=True)
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
     return _event_table(title, ((event, describe_event(event)) for event in events))

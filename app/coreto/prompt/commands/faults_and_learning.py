@@ -1,7 +1,9 @@
 """The commands for learning (/learn, /page), and one command for each fault (/kill, /partition, …).
 
 The fault commands are not written out. Each class in `ROLE_FAULTS` and `LINK_FAULTS` has its command's name, help and
-parser.
+parser. The loops at the end of this file register a command for each class.
+
+The *path* is the ordered list of all lessons, scenarios and other things to learn from (`teaching.learning_path`).
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from coreto.texts.quantities import UnreadableError
 
 RequestT = TypeVar("RequestT", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour", "0")
-"""The name of the list of what to try first, and its earlier names."""
+"""The arguments of /learn that show the table of /tour. Earlier releases used the last two."""
 ALL = ("all", "todos")
 COORDINATOR = ("coordinator", "coordenador")
 _COORDINATOR = re.compile(rf"(?<![\w-])({'|'.join(COORDINATOR)})(?![\w-])")
@@ -159,7 +161,8 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         earlier_counts = session.resume_counts.copy()
         request = _send_request(session, lambda: read(names, amount, options))
         if fault is Pause and (session.resume_counts - earlier_counts).keys() >= set(names.split(",")):
-            # The cure has overtaken the wait for the confirmation, and may have been answered already.
+            # While this /pause waited for its confirmation, a later /resume or /restart of all these roles overtook it
+            # (see `execution_lanes`). The usual reply, that they are paused, would be wrong by now.
             return Done(_("The pause of {name} was ended by a later command.", name=names))
         if is_needless:
             return Done(_("{name} was not paused by Coreto.", name=names))
@@ -242,8 +245,8 @@ def _resolve_coordinator(session: ChatSession, text: str) -> str:
 
 
 def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
-    """Return what `all` means: for /restart and /resume, every program that they help. For another fault, every server
-    that still runs."""
+    """Return what `all` means: for /resume, every paused role; for /restart, also those that are killed or down. For
+    another fault, every server that still runs."""
     roles = session.need_control().in_force().roles
     if fault in (Restart, Resume):
         states = ("paused",) if fault is Resume else ("paused", "killed", "down")
@@ -266,7 +269,9 @@ def _parse_request(parse: Callable[[], RequestT]) -> RequestT:
 def _send_request(session: ChatSession, parse: Callable[[], RequestT]) -> RequestT:
     request = _parse_request(parse)
     session.need_control().ask(request)
-    is_about_links = isinstance(request, Inject | Heal)  # its answer names links, and not who is cut off
+    # The reply to a role fault already says what has changed, so no notice repeats it. The reply to a link fault names
+    # only links, so the user still needs the notice of which server is cut off.
+    is_about_links = isinstance(request, Inject | Heal)
     session.refresh_faults(is_reported=not is_about_links)
     return request
 

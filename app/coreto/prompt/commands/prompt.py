@@ -41,7 +41,7 @@ SHOW_OPTIONS = {
     "all": N_("messages from all channels you joined"),
     "bell": N_("a sound when somebody writes to you"),
 }
-"""The options of /show; the words are fields of `View`."""
+"""The options of /show; the keys are fields of `DisplayOptions`."""
 KEYS = "keys"
 """`/help keys` explains the keys of the input line."""
 INPUT_KEYS = (
@@ -54,7 +54,7 @@ INPUT_KEYS = (
     ("Ctrl-D", N_("leave")),
 )
 USAGE_COLUMNS = 22
-"""Maximum columns of a usage on the first screen."""
+"""Maximum columns of a usage in a short help; a longer one is reduced to the command's name."""
 FIRST_SCREEN = {
     N_("Chat"): {"login": "", "join": "", "message": "", "history": "", "search": "", "quit": ""},
     N_("Break the cluster"): {
@@ -235,6 +235,7 @@ def _quit(session: ChatSession) -> Leave:
 
 
 def _has_majority_elsewhere(session: ChatSession) -> bool:
+    """Whether the live voters on other machines are a majority, so that the chat goes on without this machine."""
     try:
         own_names = {server["name"] for server in session.need_control().info().get("servers", ())}
     except (ChatError, ClientError):

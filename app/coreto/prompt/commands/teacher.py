@@ -197,6 +197,8 @@ def _mute(session: ChatSession, user: str) -> str:
 
 
 def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]) -> str:
+    """Say who can no longer write. The servers may mute the name, the `machine` from which it was used, or both;
+    `affected` lists the other users at that machine."""
     machine = reply.get("machine", "")
     affected_users = ", ".join(reply.get("affected", ()))
     if reply.get("name_muted", True):

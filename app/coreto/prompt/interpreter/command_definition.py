@@ -112,7 +112,7 @@ class Argument(msgspec.Struct, frozen=True):
     name: str
     kind: Kind
     label: str
-    """The word for the argument in the help text; a gettext message id."""
+    """The word for the argument in the help text, in English; `placeholder` translates it."""
     optional: bool = False
     rest: bool = False
     choices: tuple[str, ...] = ()
@@ -120,7 +120,7 @@ class Argument(msgspec.Struct, frozen=True):
 
 
 class PromptCommand(msgspec.Struct, frozen=True):
-    """One command; `help` is a gettext message id."""
+    """One command; `help` is an English text that `_()` translates when it is shown."""
 
     name: str
     help: str
@@ -160,7 +160,8 @@ class PromptCommand(msgspec.Struct, frozen=True):
 
     @property
     def examples(self) -> tuple[str, ...]:
-        """Two examples of the command."""
+        """The example, and a second one if there is any: `second_example`, or else the first without its optional
+        arguments."""
         required_count = sum(not argument.optional for argument in self.arguments)
         short_example = self.example
         if required_count < len(self.arguments):
@@ -240,5 +241,6 @@ def placeholder(argument: Argument) -> str:
     """Return an argument as it is written in the help text, such as `CHANNEL` or `[NUMBER]`."""
     label = _(argument.label)
     if argument.kind in ("choice", "phrase"):
+        # The words in lower case are typed as they are, so only those in capitals are translated.
         label = re.sub("[A-Z]{2,}", lambda word: _(word[0]), argument.label)
     return f"[{label}]" if argument.optional else label

@@ -43,7 +43,7 @@ def suggest(before_cursor: str, known_names: KnownNames, servers: Sequence[str] 
     command = command_named(words[0][1:])
     if command is None or not command.arguments:
         return []
-    argument_index = len(words) - 2
+    argument_index = len(words) - 2  # of the word being typed; `words[0]` is the command
     last_argument = command.arguments[-1]
     if last_argument.rest and argument_index >= len(command.arguments) - 1:
         return _complete_last_argument(last_argument, words[len(command.arguments) :], known_names, servers)
@@ -95,7 +95,8 @@ def _complete_last_argument(
 
 
 def _next_words(phrases: Sequence[str], earlier_words: list[str], known_names: KnownNames) -> Iterable[str]:
-    """Return the words with which these phrases go on after `earlier_words`."""
+    """Return the words with which these phrases go on after `earlier_words`. For the phrase `mute USER` and the earlier
+    word `mute`, those are the known users."""
     names_by_placeholder = {
         "ROLE": known_names.roles,
         "USER": known_names.users,

@@ -1,4 +1,12 @@
-"""Executes a line: parses it, calls its command, and explains errors."""
+"""Executes a line: parses it, calls its command, and explains errors.
+
+A line may be the answer to a question that the previous line caused. So `execute` tries these meanings in order:
+
+1. The choice of a user, after the question whom an ambiguous name means (`name_question`).
+2. Yes or no to a command that has asked for a confirmation (`session.pending_command`). Yes executes that command.
+3. The answer to the banner, such as a name's code (`names.protection`).
+4. A command, or a message for the open conversation. A message is parsed as the command whose name is empty.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +32,13 @@ from coreto.wire.name_codes import has_stray_code
 from coreto.wire.names import comparable
 
 FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
-"""Words that a newcomer types for the prompt, and not for the channel."""
+"""Commands that a newcomer may type without the slash. The prompt asks before it sends such a word as a message."""
 OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown")
 """Error codes of a cluster that cannot serve at the moment."""
 READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "status", "members", "election", "bots")
-"""Commands that store nothing, so their failure must not speak of storing."""
+"""Commands that store nothing. The usual error during an outage is about a write, so they get another one."""
 SENDING_COMMANDS = ("", "publish", "me")
-"""Commands that say themselves what may have become of their message."""
+"""Commands whose own error says whether the message may have been stored, and is therefore kept."""
 
 
 def execute(session: ChatSession, line: str) -> Result:
@@ -52,7 +60,7 @@ def execute(session: ChatSession, line: str) -> Result:
             return Done(_("Nothing was sent or changed."))
         _report_dropped_command(session, pending_command, line)
     if session.can_ask and looks_like_login(line) and not (session.user and session.open_conversation):
-        line = f"/{line.strip()}"  # or the code would become a part of the name
+        line = f"/{line.strip()}"  # without the slash, the whole line with its code could be taken as a name
     banner_outcome = answer_banner(session, line)
     if isinstance(banner_outcome, Done):
         return banner_outcome
@@ -86,7 +94,10 @@ def _execute_for_script(session: ChatSession, line: str, pending_command: str) -
 
 
 def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_command: str) -> Done | None:
-    """Return what to ask before a line is executed, or None. `pending_command` was asked about last."""
+    """Return what to ask before a line is executed, or None.
+
+    `pending_command` is the line of the previous question. If it equals `line`, the user has confirmed it.
+    """
     if session.can_ask and not parsed.command.name and looks_like_login(line) and line != pending_command:
         session.pending_command = line
         return Done(
@@ -116,7 +127,7 @@ def _run(session: ChatSession, parsed: Parsed, line: str) -> Result:
     except UnreachableError as error:
         if error.rule != NO_REFERENCE or session.control is None:
             raise
-        # This prompt got the address from the cluster itself.
+        # The address of the reference came from the supervisor, so it is not wrong: the reference itself has failed.
         message = _("The reference does not answer: type /why down reference, or try again in a moment.")
         raise UnreachableError(message, error.code, error.rule) from None
     if isinstance(result, Messages):
@@ -128,7 +139,7 @@ def _report_dropped_command(session: ChatSession, pending_command: str, line: st
     """Say that a command which waited for a yes was not carried out, unless `line` repeats it."""
     words = pending_command.replace('"', "").split()
     if pending_command.startswith("/") and words != line.replace('"', "").split():
-        # The `now` of /promote stands for the yes, and the user has not typed it.
+        # /promote adds `now` to its pending command, to skip the question after a yes. The user has not typed it.
         command = pending_command.removesuffix(" now") if words[0] == "/promote" else pending_command
         session.notices.add(
             _("{command} was not carried out, because you did not answer yes. You can type it again.", command=command)
@@ -176,7 +187,8 @@ def _why_no_answer(session: ChatSession, command_name: str) -> str:
 
 
 def _with_message(error: ClientError, message: str) -> ClientError:
-    """Return an error with a final sentence, and with the code and the exit status of `error`."""
+    """Return an error with this message, and with the code and the exit status of `error`. It is no `RefusedError`, so
+    `_run` does not replace the message."""
     new_error = ClientError(message, error.code, error.rule)
     new_error.status = error.status
     return new_error

@@ -1,17 +1,22 @@
 """Executes the lines of one prompt in several queues, so that a line that is stuck does not block the prompt.
 
-`Lanes` has four queues, each with a thread: for the chat, for commands about the cluster, for commands that need no
-server, and for /quit. A fault that is handed over keeps its thread, and its queue gets another.
+For example, a message waits because the network is partitioned. The /heal typed after it must still run.
 
-Each line has a *position*, and begins when all lines before it have finished. The exception is a line that is *stuck*:
-it has begun, and has waited for the servers for a while.
+`Lanes` has four queues, each with a thread: `chat` for the chat, `cluster` for commands about the cluster, `here` for
+commands that need no server (faults among them), and `leave` for /quit. `parse.lane_of` chooses the queue.
 
-- Any line of another queue overtakes a stuck message, so that a user can look at the cluster and inject faults.
-- Only an *urgent* line, such as /heal, overtakes a stuck command about the cluster. The lines before it become urgent
-  too, because it must not overtake those.
-- At a terminal, a fault is *handed over* if the cluster has it, but a role is slow to confirm it. An urgent line or
-  /status overtakes it at once, and takes the lines before it along. The roles carry out faults in the order in which
-  they were handed over, so the effects keep the order of the lines.
+Each line has a *position*, and begins when the earlier lines of all queues have finished. There are three exceptions. A
+line is *stuck* if it has begun, and has waited for the servers for a while.
+
+- A line of another queue overtakes a stuck line of `chat`, so that a user can look at the cluster and inject faults.
+- Only an *urgent* line, such as /heal, overtakes a stuck line of `cluster`. The unfinished lines before it become
+  urgent too: they must run before it, so they must overtake as well.
+- At a terminal, a fault is *handed over* if the supervisor has accepted it, but a role has not confirmed it yet. An
+  urgent line, /status or /faults overtakes it at once, and so do the lines between the two. The fault keeps its thread,
+  and `here` uses another. The roles carry out faults in the order in which they were handed over, so the effects keep
+  the order of the lines.
+
+/quit overtakes nothing.
 """
 
 from __future__ import annotations
@@ -68,7 +73,7 @@ class Lanes:
 
     def __init__(self, max_wait: float = WAITING_SECONDS, on_overtake: Callable[[], None] = lambda: None) -> None:
         """`max_wait`: the seconds after which a line that needs the servers counts as stuck. `on_overtake` is called
-        before a line that overtakes an earlier one, unless it was typed to help that one."""
+        before a line that overtakes an earlier one, unless that line is an urgent command."""
         self._max_wait = max_wait
         self._on_overtake = on_overtake
         self._executors = {
@@ -91,7 +96,7 @@ class Lanes:
             future = self._executors[lane].submit(self._run_in_order, pending_line, run, is_reported=not is_urgent_line)
             pending_line.future = future
             self._queues[lane].append(pending_line)
-            if passes_faults(line):
+            if passes_faults(line):  # true of every urgent line too; the lines before it get its right to overtake
                 for unfinished_line in itertools.chain(*self._queues.values()):
                     unfinished_line.is_urgent |= is_urgent_line
                     unfinished_line.passes_faults = True
@@ -167,14 +172,19 @@ class Lanes:
         return [other for other in self._first_lines() if other.position < line.position]
 
     def _stuck_at(self, line: PendingLine) -> float:
-        """Return when a line counts as stuck, or an earlier one that it may not overtake. /quit never does."""
+        """Return the monotonic time from which a line counts as stuck; infinity if that is not known yet, or never.
+
+        A line that has not begun is stuck as soon as an earlier line is stuck that it may not overtake. /quit is never
+        stuck.
+        """
         if line.has_begun or line.lane == "leave":
             return line.until
         blocking_lines = [earlier for earlier in self._lines_before(line) if not line.may_overtake(earlier)]
         return min((earlier.until for earlier in blocking_lines), default=math.inf)
 
     def _seconds_until_turn(self, line: PendingLine) -> float:
-        """Return how long a line must wait, unless an earlier one finishes or begins."""
+        """Return the seconds until a line may begin: until all earlier lines are stuck. Return infinity if it may not
+        overtake one of them. The answer changes when an earlier line begins or finishes."""
         times = [earlier.until if line.may_overtake(earlier) else math.inf for earlier in self._lines_before(line)]
         return max(times, default=-math.inf) - time.monotonic()
 

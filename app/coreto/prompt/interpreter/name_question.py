@@ -1,4 +1,6 @@
-"""Asks a person which user a line means, and warns a script (see `spaced_names`).
+"""Asks a person which user a line means, and warns a script.
+
+`/message Bia Souza oi` may be for Bia or for Bia Souza. Each such meaning is a *reading* (see `spaced_names`).
 
 A script cannot answer, and must not change its meaning when somebody new logs in. So its names end at the first space.
 """
@@ -20,7 +22,8 @@ from coreto.wire.names import comparable
 
 
 def readings_of(session: ChatSession, line: str) -> list[Reading]:
-    """Return the readings of a line. The servers are asked, because the user meant may have come a moment ago."""
+    """Return the readings of a line. Ask the servers for the users, because the known names may lack one who has
+    just logged in."""
     name = unquoted_name_in(line)
     return name.readings(session.chat.users()) if name and session.user else []
 

@@ -40,7 +40,7 @@ _QUEUES: dict[str, Lane] = {
 """The queues of some commands. For all other commands, the group decides."""
 _QUEUES_OF_GROUPS: dict[str, Lane] = {"chat": "chat", "more": "chat", "teach": "chat", "cluster": "cluster"}
 _URGENT_COMMANDS = ("heal", "restart", "resume", "slow-disk", "help")
-"""The commands that may help a line that is stuck."""
+"""The commands that may end the fault for which an earlier line is waiting, and /help."""
 
 
 class Parsed(msgspec.Struct, frozen=True):
@@ -101,13 +101,14 @@ def parse(line: str) -> Parsed:
     command = command_named(name)
     if command is None:
         raise _unknown_command_error(printable(name))
-    if command.name == "quit" and name.lower() != "quit" and rest:  # `/sair geral`, `/exit geral`
+    if command.name == "quit" and name.lower() != "quit" and rest:  # `/exit geral` means `/leave geral`
         command = BY_NAME["leave"]
     return Parsed(command, _history_arguments(rest) if command.name == "history" else arguments_in(command, rest))
 
 
 def _history_arguments(rest: str) -> dict[str, str]:
-    """No channel has a space in its name, so such a name is a person's, also without its @."""
+    """Parse the arguments of /history. No channel has a space in its name, so `"Bia Souza"` means a person, also
+    without @. For `Bia Souza` without quotes, the error suggests the @."""
     command = BY_NAME["history"]
     place, others = _take_word(rest)
     if " " in place and not place.startswith("@"):
@@ -160,7 +161,10 @@ def arguments_in(command: PromptCommand, rest: str, *, skipped: int = 0) -> dict
 
 
 def _is_left_out(argument: Argument, next_argument: Argument, rest: str) -> bool:
-    """Whether the user omitted an optional argument, and typed the one after it."""
+    """Whether the user omitted an optional argument, and typed the one after it.
+
+    The three cases are `/invite 10.0.0.5`, `/trace messages` and `/history 20`.
+    """
     if not argument.optional:
         return False
     if next_argument.kind == "address":

@@ -66,7 +66,8 @@ class UnquotedName(NamedTuple):
 
 
 def unquoted_name_in(line: str) -> UnquotedName | None:
-    """Return None unless the meaning of a line depends on which users exist."""
+    """Return a line's command and arguments if they begin with a user's name without quotes, and another argument may
+    follow. Only then does the meaning depend on which users exist; otherwise return None."""
     words = bare(join_surrogates(line)).split(maxsplit=1)
     if not is_command(line) or len(words) == 1:
         return None

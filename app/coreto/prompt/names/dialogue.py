@@ -1,4 +1,6 @@
-"""What a prompt is asking or showing about a protected name.
+"""What a prompt is asking or showing about a protected name, and how it recognises a code in a typed line.
+
+A code is the password of such a name, and looks like `kfm7-pqa3-zzt9-wec4` (see `wire.name_codes`).
 
 Questions and codes are in a *banner* above the input line, which the next line removes. So no code stays in the
 terminal's scrollback. A typed code is taken out of its line before anything else sees the line.
@@ -15,9 +17,10 @@ from coreto.texts import _
 from coreto.wire.name_codes import CODE, has_stray_code, looks_random
 
 _MISTYPED = re.compile(r"(?<!\S)(?:\w{0,5}-){0,2}[a-z]{3}\d-[a-z]{3}\d\S*", re.IGNORECASE)
-"""Enough of a code to give it away."""
+"""Two groups of a code in a row, such as `kfm7-pqa3`, with the rest of their word. A mistyped code is hidden too,
+because it reveals most of the real one."""
 _GROUPS_WITH_DASHES = re.compile(r"\b\w{3,5}(?:-\w{3,5}){3}\b")
-"""The outline of a code, which remains after many typing errors."""
+"""Four short groups with dashes between them. This matches a code even with a typing error in each group."""
 
 
 def without_codes(line: str) -> str:
@@ -25,7 +28,8 @@ def without_codes(line: str) -> str:
 
 
 def resembles_code(line: str) -> bool:
-    """Whether a line has anything like a code, or a part of one. Ordinary text may."""
+    """Whether a line has anything like a code, or a part of one. This is also true of harmless text, such as
+    `cap2-sec3`."""
     return without_codes(line) != line
 
 
@@ -55,29 +59,31 @@ class DirectMessage(NamedTuple):
 
 
 class NameDialogue:
-    """The state of the dialogue. `protection` has its steps."""
+    """What the prompt has asked, and how it will read the next line. The functions of `protection` change this."""
 
     def __init__(self) -> None:
         self.is_with_person = False
         """Whether a person reads the banner. A script is never asked anything."""
         self.banner = ""
         self.awaits_code_of = ""
-        """The name whose code the next line is."""
+        """If not empty, the prompt has asked for the code of this name, and reads the next line as that code."""
         self.typed_code = ""
         """The code for the next /login."""
         self.is_offering = False
-        """Whether the next line says if the user's name is to be protected."""
+        """Whether the prompt has offered to protect the user's name, and reads the next line as yes or no."""
         self.postponed_command = ""
         """The command that waits for that answer."""
         self.name_request: NameRequest | None = None
         self.codes: set[str] = set()
         """The codes that this prompt has used."""
         self.message_to_confirm: DirectMessage | None = None
-        """The message that is sent without a warning if the next line sends it."""
+        """A direct message that was held back, because its recipient's name may belong to another person now. If the
+        next line is yes, it is sent without a second warning."""
         self.offered_users: set[str] = set()
         """The users who have been asked whether to protect their name."""
         self.command_to_confirm = ""
-        """The command that has asked for a confirmation, and is carried out if it is the next line."""
+        """The command line that has just asked for a confirmation. A yes executes the line again
+        (`ChatSession.pending_command`); the command then finds itself here, and does not ask a second time."""
 
     def ask_code(self, user: str) -> None:
         if self.is_with_person:

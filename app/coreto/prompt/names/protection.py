@@ -26,6 +26,7 @@ YES = ("yes", "y", "sim", "s")
 """Answers with which the user confirms a command."""
 NO = ("no", "n", "nao")
 RECEIVER_WARNINGS = ("receiver_admitted", "receiver_changed")
+"""The rules with which the servers refuse a direct message whose recipient's name may have passed to another person."""
 ASK = ("ask", "pedir", "?")
 """Answers with which a user who lacks the code asks the teacher for the name."""
 
@@ -97,7 +98,9 @@ def _take_code(session: ChatSession, line: str) -> str:
 
 
 def _ask_teacher(session: ChatSession, user: str) -> Done:
-    earlier_request = session.name_dialogue.name_request  # a second code would contest the first
+    """Ask the teacher to accept a new code for a name whose code the user has lost."""
+    # A repeated request keeps its code. Two codes would look like two devices that both ask for the name.
+    earlier_request = session.name_dialogue.name_request
     code = earlier_request.code if earlier_request and earlier_request.user == user else new_code()
     reply = session.chat.claim(user, code)
     session.name_dialogue.name_request = NameRequest(reply["user"], code, time.monotonic() + reply["seconds"])
@@ -126,7 +129,8 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
         code = memory.code_of(user)
     if code:
         try:
-            _save_code(session, user, chat.protect(user, code))  # the teacher may have freed the name
+            # `protect` checks the code. If the teacher has freed the name meanwhile, it also protects the name again.
+            _save_code(session, user, chat.protect(user, code))
         except RefusedError as refusal:
             if refusal.code not in ("refused", "bad_request"):
                 raise
@@ -135,8 +139,8 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
         return chat.login(user)
     except RefusedError as refusal:
         if refusal.rule != "name_protected":
-            # The cluster may have had another address when the code was saved. If so, try once more with that code.
             raise
+        # The cluster may have had another address when the code was saved. If so, try once more with that code.
         cluster = _cluster_id(session) if memory and not typed_code else ""
         if memory and cluster and (code := memory.code_of(user, cluster)):
             session.name_dialogue.typed_code = code
@@ -186,7 +190,10 @@ def _is_reachable(session: ChatSession) -> bool:
 
 
 def offer_protection(session: ChatSession, postponed: str = "") -> bool:
-    """Ask a person once whether to protect their name; return whether the question is asked now."""
+    """Ask a person once whether to protect their name; return whether the question is asked now.
+
+    `postponed`: a command to execute after the answer.
+    """
     dialogue = session.name_dialogue
     user = session.user
     if not dialogue.is_with_person or not user or user in dialogue.offered_users:
@@ -195,7 +202,7 @@ def offer_protection(session: ChatSession, postponed: str = "") -> bool:
         if session.chat.is_protected(user):
             return False
     except ClientError:
-        return False  # an invitation must not depend on a majority
+        return False  # skip the question, so that /invite also works while the servers cannot answer
     dialogue.offered_users.add(user)
     dialogue.is_offering = True
     dialogue.postponed_command = postponed
@@ -237,7 +244,8 @@ def protect(session: ChatSession) -> Done:
 
 
 def _ask_to_confirm(session: ChatSession, user: str, code: str) -> Done:
-    """Claim a name that was only admitted, so that the teacher can confirm it."""
+    """Ask the teacher to confirm a name that the user got through `/class admit`. The user can then read its earlier
+    private messages."""
     return Done(
         _(
             "For your earlier private messages, type /login {user} and your earlier code on one line, or show the "
@@ -268,7 +276,7 @@ def forget_code(session: ChatSession, user: str) -> None:
 
 
 def _put_in_banner(session: ChatSession, sentence_with_code: str) -> None:
-    """Line mode cannot erase a banner."""
+    """Show a code in the banner, and say whether Enter hides it: line mode cannot erase what it has printed."""
     remark = _("Enter hides it") if session.interactive else _("it stays on this screen")
     session.name_dialogue.banner = f"{sentence_with_code} ({remark})"
 
@@ -302,7 +310,8 @@ def send_with_warning(session: ChatSession, user: str, text: str) -> Mapping[str
         if refusal.rule not in RECEIVER_WARNINGS:
             raise
         if refusal.rule == "receiver_changed" and not session.can_ask:
-            return session.chat.message(sender, user, text)  # a script cannot answer, and nothing else would end this
+            # A script cannot answer yes, and the servers repeat this warning until a message has been sent.
+            return session.chat.message(sender, user, text)
         dialogue.message_to_confirm = DirectMessage(user, text)
         session.pending_command = f'/message "{user}" {text}' if '"' not in user else f"/message {user} {text}"
         raise ChatError(" ".join([str(refusal), _("To send it anyway, answer yes.")])) from None

@@ -1,10 +1,11 @@
 """Stores the codes of protected names in files of the user's account.
 
-A file has the code and the cluster's id, so the code is found again when the cluster has a new address, and is sent to
-no other cluster.
+Each address of a cluster has a folder, with one file for each name. A file has the code and the cluster's id, so the
+code is found again when the cluster has a new address, and is sent to no other cluster.
 
-The computers of a lab may share one account and its home folder. There, each host name has its own files. A folder on
-the computer's own disk does without the host name, which a laptop may get from each new network.
+The name of a file is a hash of the user's name. On a network file system, the hash includes the host name: the
+computers of a lab may share one account and its home folder, and must not use each other's codes. On the computer's own
+disk, the host name is left out, because a laptop may get another one from each new network.
 """
 
 from __future__ import annotations
@@ -91,7 +92,9 @@ def is_on_own_disk(folder: Path) -> bool:
             ancestor for ancestor in (folder.resolve(), *folder.resolve().parents) if ancestor.exists()
         )
         if sys.platform == "darwin":
+            # macOS has no /proc, so compare with a folder that is always on the computer's own disk.
             return existing_folder.stat().st_dev == Path("/private/var").stat().st_dev
+        # A line has the device, the mount point (with `\040` for a space) and the type of the file system.
         mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
         file_systems = {Path(mount_point.replace("\\040", " ")): file_system for mount_point, file_system in mounts}
         file_system = next(

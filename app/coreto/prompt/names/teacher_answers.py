@@ -1,4 +1,11 @@
-"""The teacher's answers to requests for protected names: `/class requests`, `confirm` and `admit`."""
+"""The teacher's answers to requests for protected names: `/class requests`, `confirm` and `admit`.
+
+A student who has lost a name's code asks for the name, and her screen shows a few digits. The teacher has two answers:
+
+- *Confirm* one request, after comparing those digits. The student gets the name with all its messages.
+- *Admit* all requests at once, without comparing. The students get their names without the earlier private messages.
+  This skips a *contested* request: two devices ask for the name, or its owner has written since.
+"""
 
 from __future__ import annotations
 

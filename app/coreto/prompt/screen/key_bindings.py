@@ -95,13 +95,13 @@ def typed_history(path: Path | None, warn: Callable[[str], None]) -> History:
     """Return the history of typed lines. If `path` is None, the history is not stored."""
     if path is None:
         return InMemoryHistory()
-    with suppress(OSError):  # the first typed line reports it
+    with suppress(OSError):  # `store_string` tries again, and warns the user
         _create_history_file(path)
     return _StoredHistory(path, warn)
 
 
 class WithoutSecrets(History):
-    """Keeps some lines out of another history."""
+    """Wraps another history, and keeps out the lines for which `is_secret` is true: those with a name's code."""
 
     def __init__(self, history: History, is_secret: Callable[[str], bool]) -> None:
         super().__init__()
@@ -136,7 +136,7 @@ def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
         else:
             on_empty_cancel()
 
-    @bindings.add("escape", "enter")
+    @bindings.add("escape", "enter")  # a terminal sends this for Alt-Enter
     def _begin_line(event: KeyPressEvent) -> None:
         event.current_buffer.insert_text("\n")
 

@@ -35,9 +35,9 @@ from coreto.texts import _
 from coreto.texts.user_text import bare, encoding_of, script_lines
 
 LIVE_SECONDS = 1.0
-"""Seconds between two outputs on a plain terminal."""
+"""Seconds between two outputs of received messages and notices, while a person types the lines."""
 PIPED_SECONDS = 0.25
-"""Seconds between two outputs while a pipe brings no input."""
+"""Seconds between two outputs of received messages, while a pipe brings no input."""
 REFRESH_SECONDS = 3.0
 """Seconds between two checks of the cluster."""
 SCRIPT_WAITING_SECONDS = 2.0
@@ -48,6 +48,7 @@ BURST_MESSAGES_MAX = 20
 """Maximum messages shown in one output."""
 
 _prepared_streams: WeakSet[io.TextIOWrapper] = WeakSet()
+"""The streams that `prepare_input` has already configured."""
 
 
 class LineMode:
@@ -70,10 +71,13 @@ class LineMode:
         self._as_data = as_data
         self._is_spoken = is_spoken
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
+        # With JSON, no line overtakes another, so the results keep the order of the lines.
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
-        if is_spoken and session.control is not None:  # a script gets its answers in the order of its lines
+        # Only a person's later lines may overtake a fault that waits for its confirmation (see `execution_lanes`).
+        if is_spoken and session.control is not None:
             session.control.on_handed_over = self._queues.hand_over
         self._running: deque[Future[None]] = deque()
+        """The submitted lines whose outcome has not been collected yet, the oldest first."""
         self.leave_result: Leave | None = None
         """How the user left, or None before that."""
         self._days = DateSeparator()
@@ -128,8 +132,8 @@ class LineMode:
         for line in source:
             self.has_read = True
             self._awaits_line = False
-            if self._session.name_dialogue.banner and not bare(line):  # Enter is an answer
-                self.submit("")
+            if self._session.name_dialogue.banner and not bare(line):  # Enter alone answers a banner
+                self.submit("")  # `lines_to_execute` skips blank lines
             yield line
             self._awaits_line = True
         self._awaits_line = False
@@ -167,7 +171,7 @@ class LineMode:
             if isinstance(result, Leave):
                 self.leave_result = result
         self._session.progress = ""
-        if self._session.is_watched:  # after the next command, a notice might no longer be true
+        if self._session.is_watched:  # show notices now: after the next command, they might no longer be true
             self._show_notices()
         if banner := self._session.name_dialogue.banner:
             with self._output_lock:
@@ -226,7 +230,8 @@ class LineMode:
 
 
 def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
-    """Skip blank lines and comments. `live`: whether a user types the lines; a script may be copied from a page."""
+    """Skip blank lines and comments. `live`: whether a user types the lines. If not, they may have been copied from a
+    manual or a terminal, so also remove code fences and prompt signs such as `ana>`."""
     if not live:
         lines = script_lines(lines)
     return (line for line in lines if bare(line) and not bare(line).startswith("#"))
@@ -251,7 +256,8 @@ def write_failure(
 def prepare_input(source: TextIO) -> TextIO:
     """Make a stream accept invalid bytes, and UTF-16 from Windows."""
     if not isinstance(source, io.TextIOWrapper) or source in _prepared_streams:
-        return source  # a prompt before /up has read from it, and its encoding can no longer be changed
+        # After /up, a second prompt gets the same stream. Its encoding cannot be changed once it has been read from.
+        return source
     _prepared_streams.add(source)
     source.reconfigure(errors="surrogateescape")
     if not source.isatty() and isinstance(source.buffer, io.BufferedReader):

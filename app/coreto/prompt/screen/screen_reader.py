@@ -22,8 +22,8 @@ _GET_SCREEN_READER = 0x46
 
 
 def prefers_plain(plain_file: Path | None, history_file: Path | None, stdin: TextIO, stderr: TextIO) -> bool:
-    """Return whether the user prefers line mode. At the first start (no `history_file` yet), ask the user if a screen
-    reader is on.
+    """Return whether the user prefers line mode. If this is the first start (no `history_file` yet) and a screen
+    reader is on, ask the user.
 
     `plain_file` exists if the user has chosen line mode.
     """

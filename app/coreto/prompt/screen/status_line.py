@@ -38,13 +38,14 @@ def status_line(session: ChatSession, columns: int = 0, waiting: int = 0) -> str
 
 
 def _cluster_parts(session: ChatSession) -> list[str]:
+    """Return the texts about the cluster, the most important first: a narrow line drops them from the end."""
     cluster = session.cluster
     if cluster.problem:
-        # A notice has the whole sentence, and so has /status.
+        # The sentences about a missing quorum are long. A notice and /status show them in full.
         problem = _("no quorum") if cluster.state.service in ("no_quorum", "lost_data") else cluster.problem
         if not cluster.unhealthy_voters or "unknown" in cluster.voters.values():
             return [problem]
-        # One part, so that a narrow line keeps both: restarting a server may be the remedy.
+        # Joined into one part, so that a narrow line still names the server that the user may have to restart.
         return [problem + SEPARATOR + _alive_summary(cluster)]
     if cluster.epoch is None and not cluster.coordinator:
         return []
@@ -72,6 +73,7 @@ def _alive_summary(cluster: ClusterView) -> str:
 
 def _unread_summary(all_unread: list[Unread], open_conversation: str) -> str:
     unread_elsewhere = [unread for unread in all_unread if unread.place != open_conversation]
+    # For example `unread: @bia 1!, geral 3, +7`: `!` marks a mention or a direct message, and `+7` counts the rest.
     if not unread_elsewhere:
         return ""
     labels = []

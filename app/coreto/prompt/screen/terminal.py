@@ -65,7 +65,8 @@ REPAINT_SECONDS = 0.1
 """Minimum seconds between two repaints."""
 
 ATTENTIVE_SECONDS = 3.0
-"""For this long after a command or a message, the prompt looks for more without being woken."""
+"""For this long after a command or a message, the paint loop polls every `REPAINT_SECONDS`. Then it sleeps until
+`_wake` is called. Polling finds what wakes nobody, such as a sent message that is overdue (see `own_messages`)."""
 
 BURST_MESSAGES_MAX = 20
 """Maximum messages shown at each repaint."""
@@ -118,7 +119,7 @@ class TerminalPrompt:
         self._active_at = time.monotonic()
         """When a command or a message was last handled."""
         self._drawn_prompt = FormattedText()
-        """The status line and the question, as they are on the screen."""
+        """The status line, the banner and the label of the input line, as they are on the screen."""
 
     def run(self, first_lines: list[str], first_commands: list[str]) -> int:
         """Run the prompt until the user leaves, and return the exit status.
@@ -194,7 +195,7 @@ class TerminalPrompt:
             try:
                 # Signals are handled outside the prompt; Ctrl-C arrives here as a key.
                 line = await self._prompt.prompt_async(handle_sigint=False, set_exception_handler=False)
-            # Ctrl-D, or `_show` has ended the input after a `Leave`.
+            # The user has pressed Ctrl-D, which works like /quit. Or `_show` has ended the input after a `Leave`.
             except EOFError:
                 if self.leave_result is None and not self._queues.is_busy("leave"):
                     self._submit("/quit", is_shown=False)
@@ -227,7 +228,7 @@ class TerminalPrompt:
                 self._write_sentences("note", _("Press Ctrl-D or type /quit to leave."))
             return
         cancelled_count = self._queues.cancel("chat", "cluster")
-        self._session.chat.give_up()  # they may wait for a client that another queue is using
+        self._session.chat.give_up()  # a cancelled line may be waiting for the connection, which another queue is using
         if cancelled_count:
             self._write_sentences("warning", _("Commands not carried out: {count}.", count=cancelled_count))
 
@@ -269,9 +270,8 @@ class TerminalPrompt:
         conversation = self._session.open_conversation
         columns = self._columns()
         if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
-            return paint_message(
-                outcome.message, view, conversation, columns
-            )  # it does not arrive through the subscription
+            # Only its recipient receives a direct message, so show the sender the message itself.
+            return paint_message(outcome.message, view, conversation, columns)
         return paint(outcome, view, conversation, columns, self._days)
 
     # Received messages.
@@ -334,9 +334,8 @@ class TerminalPrompt:
                 self._wake()
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
-            if (
-                self._drawn_prompt != self._current_prompt()
-            ):  # drawing costs more than anything else that an idle prompt does
+            # Redraw only after a change: drawing costs more than anything else that an idle prompt does.
+            if self._drawn_prompt != self._current_prompt():
                 self._prompt.app.invalidate()
             await asyncio.sleep(REFRESH_SECONDS * (1 if self._session.cluster.state.has_fault else HEALTHY_FACTOR))
 
@@ -438,7 +437,12 @@ def folds_when_narrowed(environ: Mapping[str, str]) -> bool:
 
 
 def _find_folded_rows(app: Application[str]) -> None:
-    """Help the renderer find its first row again after the window got narrower and the terminal wrapped the rows."""
+    """Patch prompt-toolkit's renderer for a terminal that wraps its rows again when the window gets narrower.
+
+    To erase the prompt, the renderer moves up by the number of rows that it has drawn above the cursor. After the
+    terminal has wrapped those rows, there are more of them, and a part of the old status line would stay on the screen.
+    So add the extra rows to the renderer's cursor position, before it draws or erases.
+    """
     renderer = app.renderer
     erase = renderer.erase
 

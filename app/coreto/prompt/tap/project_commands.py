@@ -2,6 +2,9 @@
 
 The faults are those of our own cluster, with the same words. There is no chat, and nothing is asked of the programs:
 every answer comes from what the tap has seen.
+
+A *finding* is a likely mistake that the tap has noticed in the traffic. The sign ≈ marks what the tap has only
+inferred, such as the role of a container. `TappedProject` has a method for each command; `COMMANDS` lists them.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ MESSAGES_KEPT = 5_000
 NEWS_MAX = 100
 """Maximum events that wait for `take_news`."""
 SLICE_SECONDS = 0.25
-"""Seconds of one slice of `wait`."""
+"""Longest uninterrupted wait in `wait`, in seconds."""
 STATES = {
     "created": N_("not started"),
     "running": N_("running"),
@@ -48,14 +51,15 @@ STATES = {
     "down": N_("exited"),
 }
 COORDINATOR = ("coordinator", "coordenador")
-"""These words stand for the container that was last announced, unless one has that name."""
+"""These words stand for the container that was last announced as coordinator, unless a container has that name."""
 
 
 class TappedProject:
     """What the prompt and the page know of a running project. May be used from any thread."""
 
     def __init__(self, run: ProjectRun, summary: Callable[[], Summary]) -> None:
-        """`summary` is called under the run's lock."""
+        """`summary` returns what the tap knows so far; it is called while `run.lock` is held. The caller sets `save`
+        and `show_page` afterwards."""
         self.run = run
         self._summary = summary
         self.save: Callable[[Path], list[str]] = lambda path: []
@@ -87,7 +91,10 @@ class TappedProject:
             return self._summary()
 
     def execute(self, line: str, *, only_faults: bool = False) -> Result:
-        """Execute a line, with or without its slash; raise `ExplainedError` if it fails."""
+        """Execute a line, with or without its slash; raise `ExplainedError` if it fails.
+
+        The page passes `only_faults`, which refuses all but `FAULT_COMMANDS`.
+        """
         command_name, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
         command = BY_NAME.get(comparable(command_name))
         fault_names = {name for fault in BY_CODE.values() for name in _command_names(fault)}

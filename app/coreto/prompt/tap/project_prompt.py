@@ -72,12 +72,14 @@ def printing_news(project: TappedProject) -> Iterator[None]:
 
 @contextmanager
 def _terminal_lines(project: TappedProject) -> Iterator[Iterator[str]]:
+    """Provide the lines that a person types, with completion. Other output appears above the input line meanwhile."""
     from prompt_toolkit import PromptSession
     from prompt_toolkit.completion import WordCompleter
     from prompt_toolkit.patch_stdout import patch_stdout
 
     completions = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
     session: PromptSession[str] = PromptSession("tap> ", completer=WordCompleter(completions, WORD=True))
+    # Never ask the terminal for its cursor position (CPR); `run._open_terminal` gives the reason.
     session.output.enable_cpr = False  # type: ignore[attr-defined]
 
     def lines() -> Iterator[str]:
