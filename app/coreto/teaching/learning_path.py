@@ -1,7 +1,8 @@
-"""The one path of learning: the tour, then each lesson with the scenarios and scripts that go with it.
+"""The learning path: the recommended order of all teaching material.
 
-Puzzles and exercises name their lesson, and a lesson's plan names what else goes with it, so `coreto learn`, `/learn`
-and the page agree.
+The tour comes first. Each lesson follows with its puzzles, scenarios, protocol scripts (see `coreto play`) and
+exercises. Scenarios and scripts that no lesson names come last. `coreto learn`, `/learn` and the page all show this
+list, so they agree.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Step(NamedTuple):
     name: str
     title: str
     part: str
-    """The heading above it: the title of its lesson, if it has one."""
+    """The heading under which the step is listed; usually the title of its lesson."""
 
 
 def steps(language: str) -> list[Step]:
@@ -43,6 +44,7 @@ def steps(language: str) -> list[Step]:
     for name, scenario in built_in().items():
         unassigned_steps[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
     for script in read_lessons():
+        # A script without a title is not meant for learners.
         if script.is_lesson:
             unassigned_steps[script.name] = Step(
                 "script", script.name, script.title.in_language(language), _("To go further")

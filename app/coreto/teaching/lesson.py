@@ -1,4 +1,10 @@
-"""A lesson as data: its cards, its terms and its sheet. `lesson_file` reads it from Markdown."""
+"""A lesson as data. `lesson_file` reads it from Markdown, and shows an example.
+
+A lesson is a series of slides, called *cards*. A card asks the class to vote on what will happen, runs an *action* on
+the cluster, and shows the result in a lens. Its *check* is a list of *facts*, such as `coordinator s3`, which must
+become true before the answer is revealed. Instead of the cluster, a card can show a *sandbox*: a small simulation
+inside the lens, driven by *moves* such as `send ana bia`. The *sheet* is the students' worksheet.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +34,7 @@ LENSES = {
 }
 """What a card can show, and how a lesson names it. A key begins with the name of a tab of the page."""
 FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected", "untouched", "down")
+"""The kinds of facts whose value is a list of names, as in `has s1,s2`."""
 SOCKET_LENSES = ("sockets", "sockets-bytes")
 
 
@@ -37,11 +44,11 @@ class Fact(msgspec.Struct, frozen=True):
     kind: str
     value: str = ""
     choice: int | None = None
-    """The choice that claims this; None if the card claims it whatever its answer."""
+    """The position of the choice that predicts this fact; None if the fact must hold whichever choice is right."""
 
 
 class Term(msgspec.Struct, frozen=True):
-    """A term of the textbooks."""
+    """A textbook term with its definition. `Lesson.code` uses the same fields for a function and its description."""
 
     name: str
     meaning: str
@@ -50,7 +57,7 @@ class Term(msgspec.Struct, frozen=True):
 
 
 class Card(msgspec.Struct, frozen=True):
-    """One sentence, one lens and one action."""
+    """One slide. `sentence` is its heading, and `result` the text that explains the outcome."""
 
     sentence: str
     choices: tuple[str, ...]
@@ -68,13 +75,13 @@ class Card(msgspec.Struct, frozen=True):
     """The name of a protocol script and the number of a chapter, which the lens shows instead of the cluster."""
     facts: tuple[Fact, ...] = ()
     explanation: tuple[str, ...] = ()
-    """The paragraphs that a learner reads first; of a challenge, its hint."""
+    """The paragraphs that a learner reads before she answers. In a challenge, they are the hint."""
     why: str = ""
     """More about the result."""
     reasons: tuple[str, ...] = ()
     """For each choice, what is wrong with it, or an empty string."""
     steps: tuple[str, ...] = ()
-    """A text for each phase that the lens steps through."""
+    """A text for each phase of the Election or Clocks lens, which show an algorithm one phase at a time."""
     before: tuple[str, ...] | None = None
     """The moves, or the script, that the lens shows while the question is open; None if it shows none."""
 
@@ -94,7 +101,8 @@ class Lesson(msgspec.Struct, frozen=True):
     format: int = 1
     summary: tuple[str, ...] = ()
     challenge: Card | None = None
-    """Its sentence is the task, its facts are the goal, and its action or moves are one solution."""
+    """A final task that the learner solves herself, stored as a card: `sentence` is the task, `facts` are the goal, and
+    `action` or `moves` are one solution."""
     code: Term | None = None
     """A function of Coreto that does what the lesson teaches."""
     onward: tuple[str, ...] = ()
@@ -102,7 +110,7 @@ class Lesson(msgspec.Struct, frozen=True):
 
 
 class Plan(NamedTuple):
-    """A lesson, and parts of its file with the numbers of their lines."""
+    """A lesson, with the parts of its file that messages to its author refer to. Each `int` is a line number."""
 
     lesson: Lesson
     actions: list[tuple[int, str]]
@@ -110,4 +118,4 @@ class Plan(NamedTuple):
     notes: list[tuple[int, str]]
     """Everything that the class does not see, except headings and comments."""
     warnings: tuple[tuple[int, str], ...] = ()
-    """What a newer format would read, but the file's own does not."""
+    """Lines that seem to be written for a newer format than the file declares, each with advice."""

@@ -1,4 +1,9 @@
-"""Divides the Markdown of a lesson into blocks: headings, paragraphs, items and code (see `lesson_file`)."""
+"""Divides the Markdown of a lesson into blocks: headings, paragraphs, items and code (see `lesson_file`).
+
+Teachers type these files in any editor, and in English or Portuguese, so the patterns accept many spellings. A *plan*
+is the whole text of such a file, and `version` is the format that it declares (see `lesson.FORMAT`). A construct that a
+later format added must stay plain text in an older file, which is why the code compares versions.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +27,13 @@ WHY_PARAGRAPH = re.compile(
     r"([a-z](?:(?:, ?| (?:n?or|ou|nem) )[a-z])*))?[\s?:.]*(?:\*\*|__)[?:.]?\s*(.*)",
     re.IGNORECASE,
 )
-"""The label of a reason: its letters, if any, and its text."""
+"""Matches a paragraph such as `**Why?** text` or `**Why not A or C?** text`. The groups are the letters of the choices,
+if any, and the text."""
 BOLD_LABEL = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
+"""Matches `**label** text`; the groups are the label and the text."""
 _ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
 _REMARK = re.compile(r" {3}|\t")
-"""Where the remark after a line of an action begins."""
+"""In a block of code, three spaces or a tab begin the author's remark, which is no part of the command."""
 
 
 class NumberedLine(NamedTuple):
@@ -50,7 +57,7 @@ class Block(NamedTuple):
 
 
 def without_padding(plan: str) -> str:
-    """Remove NULs from the end, and refuse one elsewhere: it stands where text was lost."""
+    """Remove NUL characters from the end. Raise `UnreadableError` for a NUL elsewhere: text was lost there."""
     plan = plan.rstrip("\0") or plan
     if "\0" in plan:
         reason = _("this line has a NUL character, so the file is damaged or is not plain text: type the line again")
@@ -59,6 +66,7 @@ def without_padding(plan: str) -> str:
 
 
 def format_of(plan: str) -> int:
+    """Return the format that the file declares, or 1 if it declares none."""
     match = _FORMAT.search(plan)
     if match is None:
         return 1
@@ -86,6 +94,7 @@ def without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
 
 
 def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
+    """Yield the blocks in order. As in Markdown, a plain line continues the paragraph or item above it."""
     open_block: Block | None = None
     """The paragraph or item that the next line may continue."""
     heading = ""
@@ -97,6 +106,7 @@ def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
             heading = block.kind
         if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
             block = block._replace(kind="bullet", text=item[1])
+        # These lines begin a new block even if the author has left no empty line before them.
         stands_alone = (
             block.text.startswith(">") or card_result(block) or (version > 2 and WHY_PARAGRAPH.match(block.text))
         )
@@ -113,7 +123,12 @@ def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
 
 
 def _begins_item(heading: str, open_block: Block | None, line: str) -> bool:
-    """A line with a dash is no item of its own if it is part of the goal, of a card's text, or of a sheet's answer."""
+    """Whether a line that begins with a dash starts a list item, or is only more text.
+
+    `heading` is the level of the latest heading: `#` is the title, `##` a section, and `###` a card. The dash is only
+    text in the lesson's goal (the paragraph under the title), inside a paragraph of a card, and inside the answer to a
+    question on the worksheet. There, a `?` in the line marks the next question.
+    """
     if open_block is None:
         return heading != "#"
     if open_block.kind == "bullet":
@@ -154,12 +169,13 @@ def _numbered_lines(block: Block) -> Iterator[NumberedLine]:
 
 
 def code_lines(blocks: list[Block], mark: str) -> list[NumberedLine]:
-    """Return the lines of all blocks of code that have this mark."""
+    """Return the lines of all code blocks whose opening fence has this word, such as `check`. With an empty `mark`,
+    these are the lines of actions."""
     return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _numbered_lines(block)]
 
 
 class CardResult(NamedTuple):
-    """The paragraph that ends a card."""
+    """The paragraph that ends a card, such as `**Answer B · Log.** The message is stored.`"""
 
     letter: str
     lens: str
@@ -168,6 +184,7 @@ class CardResult(NamedTuple):
 
 
 def card_result(block: Block) -> CardResult | None:
+    """Parse the paragraph that ends a card; return None if the block is something else."""
     bold = BOLD_LABEL.fullmatch(block.text)
     if bold is None:
         return None

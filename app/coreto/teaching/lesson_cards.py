@@ -1,4 +1,9 @@
-"""Reads one card of a lesson from the blocks under its heading. `lesson_file` shows how a card is written."""
+"""Reads one card of a lesson from the blocks under its heading. `lesson_file` shows how a card is written.
+
+`lesson` defines the words *action*, *check*, *fact*, *sandbox* and *move*. A `section` is a card's heading with the
+blocks below it. `version` is the format of the file: 2 added checks and roles, 3 the explanations for somebody who
+learns alone, and 4 the experiments with sockets. The parameter `check` is no card's check, but a `LineValidator`.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ MOVES_MAX = 100
 FACTS_MAX = 20
 """Maximum lines in the check of a card."""
 FACT_LINE = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
+"""Matches a line such as `B: has s1,s2`. The groups are the letter of a choice (optional), the kind and the value."""
 _NAMES = r"[^\s,]+(?:\s*,\s*[^\s,]+)*"
 FACT_VALUES = {
     **dict.fromkeys(("stored", "refused", "waiting"), ""),
@@ -57,6 +63,7 @@ FACT_FORMATS = {
 QUESTION_MARK = "?"
 """In a sandbox, the line after the moves that are shown while the question is open."""
 _PEOPLE = "(ana|bia|caio)"
+# `(?!\2)`: nobody sends a message to herself.
 _LAMPORT_MOVE = re.compile(rf"event {_PEOPLE}|(?:send|deliver) {_PEOPLE} (?!\2){_PEOPLE}")
 _BULLY_MOVE = re.compile(r"(?:kill|restart|cut|call) s[123]|heal")
 
@@ -65,7 +72,7 @@ LineValidator = Callable[[Literal["action", "script"], str], str]
 
 
 def parts_of_card(section: list[Block], version: int) -> list[Block]:
-    """Return the blocks that are no notes for the teacher."""
+    """Return the blocks that appear on the card. All others are notes for the teacher."""
     parts = [block for block in section if block.kind in ("###", "choice", "code") or is_card_result(block)]
     return [*parts, *_explanation(section), *_why_paragraphs(section), *_steps(section)] if version > 2 else parts
 
@@ -78,7 +85,7 @@ def _explanation(section: list[Block]) -> list[Block]:
 
 
 def _why_paragraphs(section: list[Block]) -> dict[Block, tuple[list[str], str]]:
-    """Return the letters and the text of each `**Why not A or C?**`; a `**Why?**` has one empty letter."""
+    """Map each paragraph `**Why not A or C?** text` to (["A", "C"], text), and `**Why?** text` to ([""], text)."""
     paragraphs = {}
     for block in section:
         match = WHY_PARAGRAPH.fullmatch(block.text)
@@ -117,6 +124,7 @@ def _with_explanations(card: Card, section: list[Block]) -> Card:
 
 
 def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
+    """Return the card; raise `UnreadableError`, with the line, at the first mistake."""
     line, result = _card_ending(section)
     choices = [block for block in section if block.kind == "choice"]
     for index, choice in enumerate(choices):
@@ -139,6 +147,7 @@ def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
         del moves[question_index]
     if result.lens in SOCKET_LENSES and (not moves or code_lines(section, "")):
         raise UnreadableError(_("the lenses Sockets and Bytes need a block `sandbox`, and take no action"), line)
+    # Of two script lines, the first is shown beside the question, and the second with the result.
     if version > 2 and len(scripts) > 1:
         shown_before = (_script([scripts.pop(0)], result.lens, check),)
     code_to_show = [block.text for block in section if block.kind == "code" and block.mark not in playable_marks]
@@ -160,6 +169,8 @@ def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
 
 
 def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
+    """Return the line number and the content of the card's result paragraph, such as `**Answer B · Log.** …`. Raise
+    `UnreadableError` unless there is exactly one, and it names a lens."""
     texts = [block for block in section if block.kind == "text"]
     for block in texts:
         if block.text.startswith(">"):
@@ -253,9 +264,11 @@ def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, .
 
 
 def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
+    """Check the moves of the sandbox in this lens, and return them in a uniform spelling."""
     if lens in SOCKET_LENSES:
         return tuple(move.line for move in read_moves(list(lines)))
     moves = [" ".join(line.lower().split()) for _number, line in lines]
+    # For each sender and receiver, such as "ana bia": the messages that were sent, and not yet delivered.
     in_flight = Counter[str]()
     for index, ((number, _line), move) in enumerate(zip(lines, moves, strict=True)):
         verb, _space, people = move.partition(" ")
@@ -278,6 +291,7 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
 
 
 def _script(lines: list[NumberedLine], lens: str, check: LineValidator) -> str:
+    """Return the script and chapter that the card shows, such as `figure-8 3`, or an empty string."""
     if not lines:
         return ""
     number, text = lines[-1]

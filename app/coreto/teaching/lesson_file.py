@@ -85,7 +85,7 @@ _FURTHER = re.compile(r"`coreto learn ([a-z][\w-]*)`")
 
 
 def plans(pages: Mapping[str, bytes], language: str) -> list[Plan]:
-    """Return our lessons, in the order of the course. `pages`: see `manual.documents`."""
+    """Return the built-in lessons, in the order of the course. `pages` is the result of `manual.documents`."""
     lesson_chapters = [
         chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)
     ]
@@ -97,7 +97,7 @@ def lessons(pages: Mapping[str, bytes], language: str) -> list[Lesson]:
 
 
 def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: "") -> Plan:
-    """Raise `UnreadableError`, with the line, at the first mistake."""
+    """Parse the text of a lesson file. Raise `UnreadableError`, with the line, at the first mistake."""
     text = textwrap.dedent(as_typed(without_padding(text)))
     version = format_of(text)
     text = unicodedata.normalize("NFC", text) if version > 2 else text
@@ -123,6 +123,7 @@ def read_plan(name: str, text: str, check: LineValidator = lambda _kind, _line: 
     onward = _list_items(_blocks_under(_ONWARD_HEADING, sections, version)) if version > 3 else []
     code = _function_links(_blocks_under(_CODE_HEADING, sections, version))
     challenge = _challenge_as_card(_blocks_under(_CHALLENGE_HEADING, sections, version))
+    # The class sees these two groups of blocks. What is in neither becomes a note for the teacher.
     on_cards = [block for section in (*cards, challenge) for block in parts_of_card(section, version)]
     around_cards = [blocks[0], *goal, *terms, *sheet, *summary, *onward, *code]
     if version > 1:
@@ -177,7 +178,8 @@ def _warnings(blocks: list[Block], on_cards: list[Block], version: int) -> tuple
 
 
 def _blocks_under(heading: re.Pattern[str], sections: list[list[Block]], version: int) -> list[Block]:
-    """Return the blocks of one of the sections that format 3 added."""
+    """Return the blocks of the `##` section with this heading. Format 3 added these sections, so an older file gets an
+    empty list."""
     matching_sections = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
     if version > 2 and len(matching_sections) > 1:
         raise UnreadableError(_("a lesson has this section only once"), matching_sections[1][0].line)
@@ -196,7 +198,8 @@ def _function_links(blocks: list[Block]) -> dict[Block, Term]:
 
 
 def _check_ending(section: list[Block], version: int) -> None:
-    """Refuse a section that ends a lesson, if it would be read as something else."""
+    """Refuse a closing section (summary, challenge or code) that would silently be misread: one with the wrong level of
+    heading, or a challenge in a format that has none."""
     heading = section[0]
     names = (_SUMMARY_HEADING, _CHALLENGE_HEADING, _CODE_HEADING)
     match = next(filter(None, (name.match(heading.text) for name in names)), None)
@@ -265,6 +268,7 @@ def _question(block: Block, heading: Block) -> tuple[str, str] | None:
 
 
 def _term(block: Block, heading: Block, version: int) -> Term | None:
+    """Return the term, if the block is an item such as `- **Quorum** meaning` under the heading "Terms"."""
     bold = BOLD_LABEL.fullmatch(block.text)
     name = re.sub(f"^{_HEADING_PREFIX}", "", heading.text) if version > 2 else heading.text
     if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(name)):
@@ -274,6 +278,7 @@ def _term(block: Block, heading: Block, version: int) -> Term | None:
 
 
 def _check_roles(on_cards: list[Block], around_cards: list[Block]) -> None:
+    """Refuse an unknown role such as `{leader}` on a card, and a role outside the cards, where nothing fills it in."""
     texts = [(block.line, block.text) for block in on_cards if block.kind != "code"]
     for number, text in sorted([*texts, *code_lines(on_cards, ""), *code_lines(on_cards, "check")]):
         if unknown := [role for role in roles_in(text) if role not in DEFAULT_SERVERS_BY_ROLE]:

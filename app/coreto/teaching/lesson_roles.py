@@ -1,6 +1,7 @@
-"""The roles that a card speaks of, such as `{coordinator}`, and the names of servers that replace them.
+"""The roles that a lesson's card speaks of, such as `{coordinator}`, and the names of servers that replace them.
 
-The page chooses the servers for each role when it shows a card (`page/files/model/cast.js`).
+Here a *role* is a placeholder for server names, so that one lesson fits any cluster. The page chooses the servers for
+each role when it shows a card (`page/files/model/cast.js`).
 """
 
 from __future__ import annotations
@@ -24,9 +25,11 @@ DEFAULT_SERVERS_BY_ROLE: ServersByRole = {
     "servers": ("s1", "s2", "s3"),
     "down": (),
 }
-"""Every role, in the healthy cluster that `coreto up` starts."""
+"""Every role, with its servers in the healthy cluster that `coreto up` starts. `critical` are the fewest voters whose
+loss leaves no majority."""
 ROLES_OF_ANY_CLUSTER = frozenset({"coordinator", "voters", "servers", "down"})
-"""All other roles need a cluster that survives the loss of a voter."""
+"""The roles that make sense in a cluster of any size. All others need at least `VOTERS_MIN` voters, so that the cluster
+survives the loss of one."""
 VOTERS_MIN = 3
 PLACEHOLDER = re.compile(r"`[^`]*`|\{\s*(?P<count>#?)\s*(?P<role>[^\W\d]+)\s*\}")
 """`{voters}` stands for their names, and `{#voters}` for their number. Code between backticks has no roles."""
@@ -45,6 +48,8 @@ def join_names(names: Sequence[str]) -> str:
 
 
 def with_names(text: str, servers_by_role: ServersByRole, join: Callable[[Sequence[str]], str] = join_names) -> str:
+    """Fill in the roles: `{followers} wait` becomes `s1 and s2 wait`."""
+
     def replace(match: re.Match[str]) -> str:
         if not match["role"]:
             return match[0]

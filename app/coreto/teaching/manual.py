@@ -1,4 +1,8 @@
-"""Reads the pages of docs/."""
+"""Reads the manual in docs/, and the source files that its lessons link to, for `coreto guide` and the page.
+
+An installed package has the manual in a zip file; a checkout reads the folder. A *former* path or name is one that an
+earlier release used. Saved links and teachers' own lessons may still have it, so `_compat` maps it to the current one.
+"""
 
 from __future__ import annotations
 
@@ -89,7 +93,10 @@ def _function_in_file(path: str, name: str) -> str:
 
 
 def function_in(source: str, name: str) -> str:
-    """Return a function or method of a Python or JavaScript file, without indentation and types; or an empty string."""
+    """Return the source of a function or method in a Python or JavaScript file, or an empty string. Its indentation and
+    its one-line JSDoc type comments are removed."""
+    # The line of the definition, then all lines that are indented deeper or close its parameters, then JavaScript's
+    # `}`.
     match = re.search(
         rf"(?m)^( *)(?:def|(?:export )?function) {re.escape(name)}\(.*\n(?:\n*\1[ )].*\n)*(?:\1}}\n)?",
         source.replace("\r\n", "\n"),
@@ -98,7 +105,10 @@ def function_in(source: str, name: str) -> str:
 
 
 def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return the pages and the source files of the lessons, with links that stay inside one folder."""
+    """Return the pages, and the source files that lessons and exercises link to, for `coreto guide --save`.
+
+    The sources go below app/coreto/ inside the saved folder, so each link to them loses one `../`.
+    """
     from coreto._compat.former_manual_paths import FORMER_SOURCES
 
     files = dict(pages)
@@ -127,13 +137,15 @@ def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
         names = (_page_name(path), PORTUGUESE_NAMES.get(_page_name(path), _page_name(path)))
         yield Chapter(names[column], title.replace("`", ""), path, names[1 - column])
         folder, is_first, _end = path.partition("/README.md")
+        # A README is the first page of a folder, and lists the folder's chapters.
         if is_first:
             for chapter_title, name in _ITEM.findall(pages[path].decode()):
                 yield Chapter(name, chapter_title, f"{folder}/{name}.md", name)
 
 
 def find_chapter(name: str, chapters: Iterable[Chapter]) -> Chapter | None:
-    """Return the chapter that has this name in English or in Portuguese, or that has taken in the page of this name."""
+    """Return the chapter with this name in English or in Portuguese. The name of a page that was merged into another
+    finds that other one."""
     from coreto._compat.former_manual_paths import FORMER_CHAPTER_NAMES
 
     current_name = FORMER_CHAPTER_NAMES.get(name.lower(), name.lower())

@@ -1,4 +1,7 @@
-"""Runs the monitor beside a cluster, and saves the latest events after a violation."""
+"""Runs the monitor (`views.monitor`), which checks the events of a live cluster against invariants.
+
+After a violation, the user gets an alarm, and the latest events are written to a journal file, a *dump*.
+"""
 
 from __future__ import annotations
 

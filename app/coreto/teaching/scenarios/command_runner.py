@@ -1,4 +1,8 @@
-"""The interface through which scenarios run the commands of the prompt; `cli.teaching.scenario` implements it."""
+"""The interface through which scenarios run the commands of the prompt; `cli.teaching.scenario` implements it.
+
+The prompt is in a higher layer, so this package cannot import it. This module also fills in the *placeholders* of a
+command: `/kill {first}` becomes `/kill s3`.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +28,8 @@ class CommandRunner(Protocol):
     """Runs commands as if a user had typed them at the prompt."""
 
     def check(self, line: str, roles: Sequence[str]) -> str:
-        """Check whether a command is valid in a cluster with the given roles. Return the error, or an empty string if
-        there is none."""
+        """Check whether a command is valid in a cluster with these programs, such as `broker` and `s1`. Return the
+        error, or an empty string if there is none."""
 
     def open(self, control: ControlClient, info: Mapping[str, Any]) -> AbstractContextManager[Callable[[str], str]]:
         """Return a function that runs a command and returns its output. That function raises `ClientError` if the
@@ -37,7 +41,8 @@ def unknown_placeholders(text: str) -> list[str]:
 
 
 def fill_placeholders(value: Any, names: Mapping[str, str]) -> Any:  # noqa: ANN401 -- a pattern, or part of one
-    """Replace the placeholders in `value` with server names. `value` is a string or a pattern."""
+    """Replace the placeholders in `value` with server names. `value` is a string, or the pattern of an event (a
+    dictionary; see `patterns`)."""
     if isinstance(value, str):
         return _BRACES.sub(lambda match: names.get(match[1], match[0]), value)
     if isinstance(value, dict):

@@ -29,7 +29,7 @@ class Operation(msgspec.Struct, frozen=True):
     start: float
     end: float
     code: str
-    """`ok` or an error code (replication.md §7)."""
+    """`ok`, or an error code such as `no_quorum` (replication.md §7). Only `ok` fills the fields below."""
     seq: int = 0
     index: int = 0
     id: str = ""
@@ -75,6 +75,7 @@ class Evidence(msgspec.Struct):
     operations: list[Operation] = []
     pages: list[HistoryPage] = []
     listened: list[SubscriberRecord] = []
+    """What each subscriber received."""
     histories: dict[str, dict[str, list[Publication]]] = {}
     """The messages by server and channel, in order."""
     logs: dict[str, list[StoredEntry]] = {}
@@ -117,6 +118,7 @@ class RuleResult(msgspec.Struct, frozen=True):
 
     rule: str
     wanted: Literal["hold", "break"]
+    """Whether the scenario expects the rule to hold, or sets out to break it."""
     findings: tuple[Finding, ...]
     """The first violations."""
     count: int
@@ -140,7 +142,7 @@ class Figures(msgspec.Struct, frozen=True):
     longest_silence: float = 0.0
     """Longest time between two acknowledgements, in seconds."""
     stalled: float = 0.0
-    """Total seconds in which the computer stalled."""
+    """Total seconds in which the computer was too busy to run this process (see `stage.StallMeter`)."""
 
 
 class ScenarioReport(msgspec.Struct, frozen=True):

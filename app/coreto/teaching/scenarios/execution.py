@@ -50,6 +50,7 @@ LEAVE_SECONDS = 20.0
 
 Notify = Callable[[str], None]
 _Outcome = Literal["met", "missed", "too_slow"]
+"""The result of a wait; see the top of this file."""
 
 
 class ScenarioRun:
@@ -224,17 +225,20 @@ class ScenarioRun:
 
     def _wait_until(self, condition: Callable[[], bool], deadline: Deadline, pause: float) -> _Outcome:
         """Check a condition every `pause` seconds, until it is met or the deadline is over."""
+        # The event is never set, so waiting for it is a sleep.
         ticking = threading.Event()
         while not condition():
             deadline_state = deadline.state
+            # A deadline is "open" while there is time left, and has "passed" when there is none.
             if deadline_state != "open":
                 return "missed" if deadline_state == "passed" else "too_slow"
             ticking.wait(pause)
         return "met"
 
     def _update_names(self, step: Step) -> None:
-        """Before the first step that uses a placeholder, look up the servers again: the coordinator may have
-        changed."""
+        """Assign the servers to `{first}` and the other fixed placeholders again, just before the first step that uses
+        one of them: the coordinator may have changed since `begin`. After that step they keep their servers, so that
+        `/restart {first}` starts the server that `/kill {first}` has killed."""
         if self._are_names_used or not any(name in line for line in step.do for name in FIXED_PLACEHOLDERS):
             return
         self._are_names_used = True
@@ -276,6 +280,7 @@ class ScenarioRun:
     # The end.
 
     def _observe_progress(self) -> None:
+        """Wait until each writer has `FINAL_MESSAGES` more acknowledgements, and record the writers that do not."""
         goals = {writer: writer.stored + FINAL_MESSAGES for writer in self._writers}
         deadline = self._meter.deadline(END_SECONDS)
 

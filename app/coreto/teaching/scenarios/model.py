@@ -80,6 +80,7 @@ class Step(msgspec.Struct, frozen=True):
     """A step of a scenario. Its commands run when all its conditions are met."""
 
     seconds: float = 0.0
+    """Seconds to sleep before the conditions below are awaited."""
     acknowledged: int = 0
     """Number of messages that must be acknowledged since the previous step."""
     event: dict[str, Any] = {}
@@ -91,6 +92,7 @@ class Step(msgspec.Struct, frozen=True):
     do: tuple[str, ...] = ()
     """The commands to run, as a user would type them at the prompt."""
     deadline: float = DEADLINE
+    """Maximum wait for each condition, in seconds."""
 
 
 class Expect(msgspec.Struct, frozen=True, rename={"broken": "break"}):
@@ -98,9 +100,9 @@ class Expect(msgspec.Struct, frozen=True, rename={"broken": "break"}):
 
     verdict: Verdict = "valid"
     hold: tuple[str, ...] = ()
-    """Rules that must hold, in addition to those of every scenario."""
+    """Names of rules that must hold, in addition to those of every scenario (see `rules.ASSUMPTIONS`)."""
     broken: tuple[str, ...] = ()
-    """Rules that the run must violate."""
+    """Names of rules that the run must violate, to disprove an assumption. The key in the file is `break`."""
     happen: tuple[dict[str, Any], ...] = ()
     """Patterns of events that must happen."""
     never: tuple[dict[str, Any], ...] = ()

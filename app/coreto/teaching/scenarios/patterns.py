@@ -1,7 +1,8 @@
-"""Patterns of events.
+"""Patterns, by which a scenario describes the journal events that it waits for, expects or forbids.
 
-A pattern is a TOML table: `event` is the kind of event, and the other keys are fields of the event. An event matches if
-all these fields match. If a field of the event is a list, one matching element is enough.
+A pattern is a TOML table, such as `{event = "role_changed", state = "coordinator"}`: `event` is the kind of event, and
+the other keys are fields of the event. An event matches if all these fields match. If a field of the event is a list,
+one matching element is enough.
 """
 
 from __future__ import annotations
@@ -48,8 +49,8 @@ def pattern_text(pattern: Mapping[str, Any]) -> str:
 
 
 def mistakes(pattern: Mapping[str, Any], key: Key, *, allows_times: bool) -> Iterator[Difference]:
-    """Yield the errors in a pattern. With `allows_times`, it may have the key `times`: the minimum number of
-    matching events."""
+    """Yield the errors in a pattern, each as the path of a key in the file and a sentence. `key` is the path of the
+    pattern itself. With `allows_times`, the pattern may have the key `times`."""
     kind = pattern.get(KIND)
     if not isinstance(kind, str):
         yield (*key, KIND), _("this key is missing")
@@ -72,7 +73,8 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, allows_times: bool) -> Ite
 
 
 def _impossible_value(value: object, expected: object, key: Key) -> Iterator[Difference]:
-    """Yield an error for a value that no event can have. Under `never`, it would pass without a word."""
+    """Yield an error for a value that no event can have; `expected` is the type of the field. Such a pattern matches
+    nothing, so among the forbidden events (`expect.never`) the mistake would go unnoticed."""
     if expected in (str, bool, int, float):
         yield from differences(value, float if expected is int else expected, key)
     if key[-1] == "fault" and isinstance(value, str) and value not in BY_CODE:

@@ -1,4 +1,9 @@
-"""Reads a scenario from a TOML file, or reports all its errors with their lines."""
+"""Reads a scenario from a TOML file, or reports all its errors with their lines.
+
+`TomlFile.convert` checks the keys and their types against `model.Scenario`. The functions named `..._mistakes` then
+check the values. They yield each error as a `Difference`: the path of a key, such as `("steps", 0, "do")`, and a
+sentence. The `runner` checks the prompt commands in the steps, and runs none.
+"""
 
 from __future__ import annotations
 
@@ -268,6 +273,7 @@ def _picture_mistakes(scenario: Scenario) -> Iterator[Difference]:
 
 
 def _listener_lanes(scenario: Scenario) -> Iterator[str]:
-    """Yield the two lanes of each subscriber: that of the client library, and that of its ordinary SUB socket."""
+    """Yield the names of each listener's two lanes in a diagram. A listener subscribes twice: with the client library,
+    and with an ordinary SUB socket (see `workload`)."""
     for number in range(min(scenario.workload.listeners + scenario.workload.late, 2 * model.LISTENERS_MAX)):
         yield from (f"listener-{number + 1}", f"listener-{number + 1}{BARE_SUFFIX}")

@@ -172,6 +172,7 @@ def logs_are_equal(evidence: Evidence) -> Iterator[Finding]:
                 "On {server}'s disk, entry {index} does not match the entry before it.", server=first, index=entry.index
             )
             yield Finding(_entry(entry.index), description)
+    # A server may still lack the latest entries, so only the part that all logs have is compared.
     common_length = min((part[-1].index for part in evidence.logs.values() if part), default=0)
     for server, other_log in others:
         for first_entry, other_entry in zip(log[:common_length], other_log[:common_length], strict=False):
@@ -266,12 +267,13 @@ def servers_have_caught_up(evidence: Evidence) -> Iterator[Finding]:
 
 
 def monitor_is_silent(evidence: Evidence) -> Iterator[Finding]:
-    """The monitor found no violation in the journal."""
+    """The monitor (`views.monitor`), which checked the journal's events during the run, found no violation."""
     for violation in evidence.violations:
         yield Finding(violation.message, describe_violation(violation))
 
 
-# Listeners: our subscriber, and a bare SUB socket.
+# Each listener subscribes twice: with Coreto's client library, which fetches missed messages from the history, and with
+# a bare ZeroMQ SUB socket, which does not.
 
 
 def subscribers_receive_everything(evidence: Evidence) -> Iterator[Finding]:

@@ -52,7 +52,8 @@ class RunOptions(msgspec.Struct, frozen=True):
 
 
 class CrashCollector:
-    """Collects the uncaught exceptions in threads of this process, until `close`."""
+    """Collects the uncaught exceptions in threads of this process, until `close`. After such a crash the observations
+    cannot be trusted, so `run_scenario` gives the verdict `unknown`."""
 
     def __init__(self) -> None:
         self._sentences: queue.Queue[str] = queue.Queue()

@@ -1,4 +1,4 @@
-"""Runs the cluster of a scenario, and reads its state for the verdict.
+"""Runs the cluster of a scenario (its *stage*), and reads its state for the verdict.
 
 A busy computer must not make a correct cluster fail. So `StallMeter` sleeps in a loop and adds up by how much it
 oversleeps, and a `Deadline` grows with these *stalls*. A deadline of 30 s grows to 40 s after 2 s of stalls.
@@ -80,7 +80,7 @@ PAGE = 500
 ENDED = frozenset({"killed", "down"})
 """States of roles that do not run."""
 REREADS = 3
-"""Maximum retries for one page of history."""
+"""Maximum attempts to read one page of history."""
 
 
 class ScenarioCluster:
@@ -158,6 +158,7 @@ class ScenarioCluster:
     def clocks(self) -> dict[str, tuple[float, float]]:
         """Return the offset of each running server's clock from the clock of this process, and the maximum error of
         that offset, in seconds."""
+        # The rank and the coordinator's flag of a `ListedServer` do not matter here.
         servers = [ListedServer(name, 0, address, False) for name, address in self.alive().items()]
         rows = read_clocks(self.context, servers)
         measured_rows = [row for row in rows if row["offset"] is not None and row["round_trip"] is not None]
@@ -251,7 +252,7 @@ def _entries(batch: Batch) -> Iterator[StoredEntry]:
 
 SAMPLE_SECONDS = 0.02
 NORMAL_SECONDS = 0.02
-"""A sleep that lasts this many seconds too long is a stall."""
+"""A sleep may last this many seconds too long. Only the time beyond that counts as a stall."""
 EXTENSION_FACTOR = 5.0
 """Seconds by which a deadline is extended for each second of a stall."""
 EXTENDED_LENGTH_MAX = 6.0

@@ -1,4 +1,9 @@
-"""Splits a MessagePack map into its parts, each beside the same part in JSON."""
+"""Splits a MessagePack map into its parts, each beside the same part in JSON.
+
+The lens Bytes shows the result, so that a student can compare the two formats byte by byte. For example, the field
+`"user":"ana"` becomes one `Line` with two `Piece`s: the head `a4` with the letters of `user`, and `a3` with those of
+`ana`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ class Piece(msgspec.Struct, frozen=True):
     """Each character of a string, with its bytes."""
     kind: str = "text"
     size: int = 0
-    """The bytes of a string, the fields of a map, or the value of a number."""
+    """For a string, its length in bytes; for a map, its number of fields; for a number, its value."""
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -30,7 +35,7 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class Encoded(msgspec.Struct, frozen=True):
-    """A message whose values are strings, integers and maps."""
+    """A whole message in both formats, with its total size in each. Its values are strings, integers and maps."""
 
     lines: tuple[Line, ...]
     json_bytes: int
@@ -38,11 +43,14 @@ class Encoded(msgspec.Struct, frozen=True):
 
 
 def split(raw: bytes) -> Encoded:
+    """Split one encoded message. Its decoded values are visited in the order of the bytes, while `reader` advances over
+    the same bytes, and so shows where each key and value begins and ends."""
     message = decode(raw)[0]
     reader = msgpack.Unpacker()
     reader.feed(raw)
 
     def piece(value: object) -> Piece:
+        """Consume the bytes of the next key or value; of a map, only its header."""
         start = reader.tell()
         unpacked = reader.read_map_header() if isinstance(value, dict) else reader.unpack()
         encoded = raw[start : reader.tell()]
@@ -57,6 +65,7 @@ def split(raw: bytes) -> Encoded:
         )
 
     def fields(values: dict[str, object], after: str) -> Iterator[Line]:
+        """Yield a line for each field. `after` is the JSON punctuation that follows this map's closing brace."""
         for number, (key, value) in enumerate(values.items(), 1):
             end = "," if number < len(values) else "}" + after
             json_value = "{" if isinstance(value, dict) else encode(value, "json").decode() + end

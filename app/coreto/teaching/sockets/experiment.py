@@ -1,4 +1,7 @@
-"""What all experiments share: their sockets, and the trace of what those did.
+"""The base class of the socket experiments in lessons: it owns the sockets, and records a trace for the page.
+
+An experiment plays *moves*, such as `request ana s1 hi`, between a few imaginary *programs*, such as `ana` and `s1`.
+The page draws the trace as a sequence diagram, with a column for each program.
 
 One thread plays every program, over ZeroMQ's `inproc` transport, so no port is opened. A broker or proxy forwards only
 when a move lets it. That fixes the order of events; whether a message is refused, delivered or dropped, and who gets
@@ -20,11 +23,13 @@ from coreto.teaching.sockets.moves import Move
 ARRIVAL_MS = 5000
 """Maximum wait for a message that must arrive."""
 SILENCE_MS = 20
-"""Wait before concluding that nothing arrives. `inproc` queues a message during `send`; only its signal may be late."""
+"""Milliseconds to wait before concluding that no message arrives. A short wait is enough: `inproc` queues a message
+during `send`, and only the notification of the receiving socket may be late."""
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One line of the picture: a message along `path`, or an event at one program. The page words each `kind`."""
+    """One line of the diagram: a message that passes the programs in `path`, or an event at one program. `move` is the
+    position of the move that caused it. The page has the wording for each `kind`."""
 
     move: int
     kind: str
@@ -38,7 +43,8 @@ class Program(msgspec.Struct):
     name: str
     sockets: str
     seen: dict[str, list[str]] = {}
-    """The texts of each kind in `moves.COUNTS`; a check compares their number."""
+    """The messages of this program by kind (see `moves.COUNTS`), such as {"got": ["hi"]}. A lesson's check `got ana 1`
+    compares the length of such a list."""
 
 
 class Trace(msgspec.Struct):
@@ -47,11 +53,12 @@ class Trace(msgspec.Struct):
     programs: list[Program] = []
     rows: list[Row] = []
     encoded: Encoded | None = None
-    """The last request that a server has received."""
+    """The last request that a server has received, split up for the lens Bytes."""
 
 
 class Experiment(ABC):
-    """Programs with sockets. `planned` are all the moves that may come, so every program exists from the start."""
+    """One run of an experiment. `planned` has the moves to play, and those that may follow later, so that the diagram
+    has a column for every program from the start."""
 
     def __init__(self, context: Context, planned: Sequence[Move]) -> None:
         self.trace = Trace()
@@ -78,6 +85,7 @@ class Experiment(ABC):
     def _play(self, move: Move) -> None: ...
 
     def _actors(self, *verbs: str) -> list[str]:
+        """Return the programs that make a planned move with one of these verbs."""
         return sorted({move.who for move in self._planned if move.verb in verbs})
 
     def _add(self, name: str, *, sockets: str, counted: Sequence[str] = ()) -> None:
@@ -95,9 +103,11 @@ class Experiment(ABC):
         return socket
 
     def _row(self, kind: str, *path: str, text: str = "") -> None:
+        """Add a line to the diagram."""
         self.trace.rows.append(Row(self._move, kind, path, text))
 
     def _seen(self, name: str, kind: str) -> list[str]:
+        """Return the list in `Program.seen` of this program and kind, for the caller to change."""
         return next(program for program in self.trace.programs if program.name == name).seen.setdefault(kind, [])
 
 

@@ -1,4 +1,9 @@
-"""The moves of an experiment, as a lesson writes them. docs/en/lessons/README.md describes each."""
+"""Parses the moves of a socket experiment, as a lesson writes them. docs/en/lessons/README.md describes each.
+
+A *move* is one line, a verb with its arguments: `request ana s1 hi` lets the client ana send "hi" to the server s1. A
+*sandbox* is the list of moves on one card of a lesson. All its moves must belong to the same kind of experiment:
+requests, publications, or the reference.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ MOVES_MAX = 30
 TEXT_CHARACTERS_MAX = 30
 PROGRAM = "ana|bia|caio|s[123]"
 COUNTS = ("sent", "got", "saved", "blocked", "lost", "readable", "topics", "listed")
-"""What an experiment counts for each program, and a check can claim."""
+"""What an experiment counts for each program. A lesson can check a count with a line such as `got ana 2`."""
 
 _CLIENT, _SERVER, _ANYBODY = "(?P<who>ana|bia|caio)", "(?P<who>s[123])", f"(?P<who>{PROGRAM})"
 _TOPIC, _TEXT = r"(?P<topic>\S{1,12})", f"(?P<text>.{{1,{TEXT_CHARACTERS_MAX}}}?)"
@@ -51,6 +56,7 @@ class Move(NamedTuple):
 
     @property
     def line(self) -> str:
+        """The move as text, in the form that `read_moves` reads."""
         number = f"id={self.number}" if self.number and self.verb == "request" else self.number
         return " ".join(filter(None, (*self[:-1], number)))
 

@@ -1,4 +1,8 @@
-"""Servers with PUB sockets and readers with SUB sockets, joined by a proxy of an XSUB and an XPUB socket."""
+"""The experiment about publish and subscribe, for lessons (see `experiment`).
+
+Servers have PUB sockets, and readers have SUB sockets. Between them is a proxy of an XSUB socket (`_front`) and an XPUB
+socket (`_back`). Publications pass it from front to back, and subscriptions the other way.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,11 @@ from coreto.teaching.sockets.moves import Move
 
 
 class Publications(Experiment):
-    """The moves `subscribe`, `join`, `leave` and `publish`."""
+    """Plays the moves `subscribe`, `join`, `leave` and `publish`.
+
+    `join` is a subscription that arrives only after the next publication. It shows ZeroMQ's "slow joiner", who misses a
+    message although she has subscribed before it was sent.
+    """
 
     def _set_up(self) -> None:
         self._front = self._open(zmq.XSUB, bind="in")
@@ -62,7 +70,9 @@ class Publications(Experiment):
     def _publish(self, move: Move) -> None:
         self._forward_subscriptions()
         publisher = self._publishers[move.who]
-        publisher.poll(0, zmq.POLLOUT)  # `send` alone looks for new subscriptions only about once a millisecond
+        # A PUB socket drops a message for which it knows no subscription. `poll` makes it read new subscriptions now;
+        # `send` alone does that only about once a millisecond.
+        publisher.poll(0, zmq.POLLOUT)
         publisher.send_multipart([move.topic.encode(), move.text.encode()])
         self._seen(move.who, "sent").append(move.text)
         self._note_topic(move)
@@ -79,6 +89,7 @@ class Publications(Experiment):
             topic, text = (frame.decode() for frame in self._readers[name].recv_multipart())
             self._seen(name, "got").append(text)
             self._row("publication", *path, name, text=f"{topic}: {text}")
+            # The way from the publisher to the proxy is drawn only once.
             path = ("proxy",)
         return bool(names)
 

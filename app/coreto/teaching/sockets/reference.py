@@ -1,4 +1,9 @@
-"""Programs with REQ sockets, and the state machine of Coreto's reference behind a REP socket, in virtual time."""
+"""The experiment about the reference, for lessons (see `experiment`): a server that stops sending heartbeats drops off
+the list.
+
+The programs have REQ sockets. The reference is Coreto's real state machine, behind a REP socket. Its time is virtual,
+and advances only with the move `wait`.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +32,7 @@ class Reference(Experiment):
         others = [name for name in self._actors("list") if name not in servers]
         self._request_sockets = {name: self._open(zmq.REQ, connect="reference") for name in (*servers, *others)}
         self._beating: set[str] = set()
+        """The servers that send heartbeats. `heartbeat s1` adds one, and `kill s1` removes it."""
         for name in servers:
             self._add(name, sockets="REQ")
         self._add("reference", sockets="REP")
@@ -53,10 +59,12 @@ class Reference(Experiment):
             self._row("reply", "reference", move.who, text=f"[{', '.join(names)}]")
 
     def _beat(self, name: str) -> int:
-        """Send a heartbeat, and return the server's rank. Nobody connects to the address."""
+        """Send a heartbeat, and return the server's rank. The address in it is made up: nobody connects there."""
         return int(self._ask(name, "heartbeat", user=name, address=f"{name}:5601")["rank"])
 
     def _ask(self, name: str, service: str, **data: str) -> dict[str, Any]:
+        """Play both sides of a request: send it as the program `name`, let the reference answer, and return the data of
+        the reply."""
         self._request_sockets[name].send(encode({"service": service, "data": data}, "msgpack"))
         self._registry.on_request((name.encode(),), self._socket.recv(), self._now)
         for effect in self._registry.flush(self._now):

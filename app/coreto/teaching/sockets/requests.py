@@ -1,6 +1,7 @@
-"""Clients with REQ sockets, and servers with REP sockets that save each message.
+"""The experiment about request and reply, for lessons (see `experiment`).
 
-A ROUTER and a DEALER socket stand between them. With two servers they are the broker. With one they are not drawn, and
+Clients have REQ sockets. Servers have REP sockets, and save each message. A ROUTER socket (`_front`) and a DEALER
+socket (`_back`) stand between them. With two servers, these are the broker. With one server, they are not drawn, and
 play the network, which can lose a reply.
 """
 
@@ -15,7 +16,8 @@ from coreto.wire.codec import decode, encode
 
 
 class Requests(Experiment):
-    """The moves `request`, `reply`, `lose` and `reopen`."""
+    """Plays the moves `request`, `reply`, `lose` (a reply that the network drops) and `reopen` (a client replaces its
+    socket, because a REQ socket cannot send again before it has a reply)."""
 
     def _set_up(self) -> None:
         self._via = ("broker",) if any(move.target == "broker" for move in self._planned) else ()
@@ -23,6 +25,7 @@ class Requests(Experiment):
         self._back = self._open(zmq.DEALER, bind="back")
         self._clients = {name: self._open(zmq.REQ, connect="front") for name in self._actors("request", "reopen")}
         reached = ["s1", "s2"] if self._via else ["s1"]
+        # A server that only a move names, such as s2 without a broker, gets a socket that no request reaches.
         self._servers = {
             name: self._open(zmq.REP, connect="back" if name in reached else "nowhere")
             for name in sorted({*reached, *self._actors("reply", "lose")})
@@ -60,7 +63,8 @@ class Requests(Experiment):
             self._row("queued", move.who, text=move.text)
 
     def _serve(self) -> bool:
-        """Let each server that owes no reply take a request; return whether any did."""
+        """Let the servers receive waiting requests; return whether any did. A REP socket receives its next request only
+        after it has replied to the previous one."""
         names = readable(self._servers)
         for name in names:
             raw = self._servers[name].recv()
@@ -69,10 +73,12 @@ class Requests(Experiment):
             self._last_client[name] = data["user"]
             self.trace.encoded = split(raw)
             self._seen(name, "got").append(text)
+            # For the check `readable`: MessagePack leaves the text of a message readable in the bytes.
             if text.encode() in raw:
                 self._seen(name, "readable").append(text)
             label = f"{text} id={data['id']}" if "id" in data else text
             self._row("request", data["user"], *self._via, name, text=label)
+            # A server saves a repeated request only once, but can recognise it only if it has an id.
             if (name, raw) in self._saved_requests:
                 self._row("repeated", name, text=data["id"])
             else:

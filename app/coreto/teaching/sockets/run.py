@@ -1,4 +1,5 @@
-"""Runs the moves of a sandbox from the beginning, on new sockets."""
+"""Runs a socket experiment of a lesson. Each call plays all moves from the beginning on new sockets, so no state is
+kept between two requests of the page."""
 
 from __future__ import annotations
 
@@ -15,7 +16,11 @@ EXPERIMENTS: dict[str, type[Experiment]] = {"requests": Requests, "publications"
 
 
 def run_moves(lines: Sequence[str], later: Sequence[str] = ()) -> Trace:
-    """`later`: moves that are not played, but whose programs exist. Raise `UnreadableError` if a line is no move."""
+    """Play the moves in `lines`, such as `request ana s1 hi`, and return the trace that the page draws.
+
+    The moves in `later` are not played, but their programs already get a column in the diagram. Raise `UnreadableError`
+    if a line is no move.
+    """
     moves = read_moves(enumerate(lines, 1))
     planned = [*moves, *read_moves(enumerate(later, 1))]
     if not planned:

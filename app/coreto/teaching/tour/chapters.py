@@ -1,4 +1,10 @@
-"""The seven chapters of the tour."""
+"""The seven chapters of `coreto tour`, a narrated demonstration on a real cluster.
+
+The tour is a scenario (`SCENARIO`) that is run one step at a time, with explanations between the steps: it kills the
+coordinator, restarts it, and makes a clock jump. `_Tour` has the order of the chapters, the constants after it have
+their texts, and a `Narrator` shows them. The rules of every scenario then judge the run. In the steps, `{first}` is the
+first coordinator, and `{second}` another server.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +64,8 @@ SKEW = "+5s"
 CLOCK_TOLERANCE = 0.05
 """Maximum difference between the clocks at the end, in seconds."""
 WRONG_TIME_SECONDS = 1.0
-"""Clocks that end so far from this computer's have been averaged with the one that jumped."""
+"""If the clocks agree, but differ from this computer's by more seconds than this, Berkeley's algorithm has included the
+wrong clock in its average."""
 NAME = "tour"
 
 SCENARIO = Scenario(
@@ -203,6 +210,7 @@ class _Tour:
         self._narrator.say(paragraph)
 
     def _run_steps(self, run: ScenarioRun, count: int) -> None:
+        """Run the next `count` steps of `SCENARIO`."""
         for step in SCENARIO.steps[self._step : self._step + count]:
             self._step += 1
             run.do_step(self._step, step)
@@ -304,7 +312,7 @@ FILES = N_("The cluster has stopped. These files show what happened:")
 ELECTION_EVENTS = (FaultChanged, Suspected, Promised, RoleChanged, Announced, FirstAcknowledged)
 """Events that describe an election."""
 LINES_MAX = 14
-"""Maximum lines of one story."""
+"""Maximum lines that are shown of an election."""
 
 
 def message_lines(messages: Sequence[Received]) -> Iterator[str]:
@@ -441,9 +449,8 @@ class JournalNarrator(Narrator):
     def show(self, lines: Iterable[str]) -> None:
         all_lines = tuple(lines)
         self._report(all_lines)
-        self._wait(
-            len(" ".join(all_lines).split()) / WORDS_PER_SECOND
-        )  # the page shows them only until the next paragraph
+        # Leave time to read the lines: the page shows them only until the next paragraph.
+        self._wait(len(" ".join(all_lines).split()) / WORDS_PER_SECOND)
 
     def _report(self, lines: tuple[str, ...]) -> None:
         self._recorder.note(Explained(role="cluster", title=self._title, text=self._paragraph, lines=lines))
