@@ -1,9 +1,10 @@
-"""The command line (architecture.md §9).
+"""The command line (architecture.md §9): `main` parses the arguments, runs a command, and turns every way in which it
+can end into an exit status.
 
 Large modules are imported only after the command is known, so that `--help` is quick.
 
-A role, such as `up` or `server`, runs until it is stopped, so Ctrl-C is its normal end. Any other command does one job,
-which Ctrl-C interrupts.
+Here a *role* is any command that runs until it is stopped, such as `up` or `server`, so Ctrl-C is its normal end. Any
+other command does one job, which Ctrl-C interrupts.
 """
 
 from __future__ import annotations
@@ -32,11 +33,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit status. Inside another program, leave its signals and streams alone."""
     argument_list = list(sys.argv[1:] if arguments is None else arguments)
     _replace_closed_streams()
-    if signals.is_installed():
+    if signals.is_installed():  # Coreto is the program, and not a library in another one
         save_crashes_in(_crash_file)
         _buffer_output_lines()
     with contextlib.ExitStack() as streams:
         status = _run_and_catch(argument_list, streams)
+        # A thread that fails requests a stop, so the command itself may have ended normally.
         if failure := signals.failure():
             return _report_crash(_("Coreto has stopped. {reason}", reason=failure), argument_list)
         return status
@@ -47,7 +49,7 @@ def _run_and_catch(arguments: list[str], streams: contextlib.ExitStack) -> int:
         return _run(arguments, streams)
     except KeyboardInterrupt:
         return _status_after_interrupt(arguments)
-    except BrokenPipeError:
+    except BrokenPipeError:  # the reader has closed our output, as in `coreto guide lab | head`
         _drop_output()
         sys.stderr.close()
         return INTERRUPTED
@@ -71,6 +73,7 @@ def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
         requested_language = language_flag(arguments) or os.environ.get("CORETO_LANG") or file_language(os.environ)
         activate(choose_language(requested_language, os.environ))
         options = parse(arguments)
+        # Tell the error messages which flags this command has, so that their advice fits it.
         streams.enter_context(offering(flags_of(options.command)))
         if signals.is_installed():
             _prepare_stop(options, streams)
@@ -89,15 +92,19 @@ def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
 
 
 def _prepare_stop(options: argparse.Namespace, streams: contextlib.ExitStack) -> None:
-    """A role waits for the request to stop, and never for a terminal. Any other command is interrupted."""
+    """Decide how Ctrl-C and other signals end the command.
+
+    A command that does one job gets a `KeyboardInterrupt`. A role watches `stop_request` instead, and shuts down in
+    order. Its output goes through a queue, so that a terminal that accepts no output cannot keep it from stopping.
+    """
     if options.command not in ROLES:
         signals.interrupt_on_signal()
         return
     from coreto.launcher.program.standard_streams import queued_streams
 
     stop_request.check()
-    # `steered`: this is a child process of `coreto up`.
-    # A parent restarts its child only when that has exited.
+    # A child process of `coreto up` (`steered`) does not wait at its end until all its output is written: its parent
+    # can restart it only after it has exited.
     streams.enter_context(queued_streams(waits_at_end=not getattr(options, "steered", False)))
 
 
@@ -120,7 +127,8 @@ def _replace_closed_streams() -> None:
 
 
 def _buffer_output_lines() -> None:
-    """Under `PYTHONUNBUFFERED`, Python drops the rest of a write that a signal interrupts, such as Ctrl-Z."""
+    """Give an unbuffered standard output a line buffer. Under `PYTHONUNBUFFERED`, Python drops the rest of a write that
+    a signal interrupts, such as Ctrl-Z."""
     stdout = sys.stdout
     if isinstance(stdout, io.TextIOWrapper) and isinstance(stdout.buffer, io.FileIO):
         sys.stdout = os.fdopen(

@@ -39,7 +39,7 @@ SIZE_MIN = 8
 RATE_MAX = 1000.0
 """Maximum messages per second from one bot."""
 DIGITS_MAX = 20
-"""Python refuses to convert thousands of digits."""
+"""Longer numbers are rejected before `int` sees them, because it raises its own error for thousands of digits."""
 SECONDS_MAX = 86_400.0
 """Longest duration that a command accepts: one day."""
 
@@ -68,6 +68,7 @@ def _address(text: str, *, any_port: bool) -> str:
     return text
 
 
+# `commands` passes these, like the functions below, to argparse as the `type` of a flag.
 servers = partial(_number, low=1, high=SERVERS_MAX)
 natural = partial(_number, low=0, high=COUNT_MAX)
 positive = partial(_number, low=1, high=COUNT_MAX)
@@ -191,7 +192,7 @@ def topic(text: str) -> str:
 
 def moment(text: str) -> float:
     """Convert a time to Unix seconds. For the formats, see `read_moment`."""
-    from coreto.output.dates import MomentError, read_moment  # importing the prompt would slow down --help
+    from coreto.output.dates import MomentError, read_moment  # imported late, to keep --help quick
 
     try:
         return read_moment(text)

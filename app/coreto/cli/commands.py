@@ -24,7 +24,8 @@ CLIENT_COMMAND_NAMES = frozenset({"chat", "bot", "pub", "sub", "admin", "members
 WORKLOADS = ("publish", "fanout", "history", "failover", "startup", "memory")
 """What `coreto bench` can measure."""
 LOAD = "load"
-"""The work of the process that `coreto bench` starts for each run."""
+"""A workload that the help does not list: `coreto bench` starts `coreto bench load` for each run, to generate the
+load."""
 
 
 class Flag(NamedTuple):
@@ -166,7 +167,8 @@ LOG = value(
 )
 JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, as a JSON line"))
 OLDER_FORMS = switch("--older-forms", N_("handle journals, CSV tables and settings as earlier releases did"))
-"""The forms of release 048bf916, where they contradict those of a later release."""
+"""For scripts that depend on an earlier release, where a later one behaves differently. docs/en/operations.md lists the
+differences, under "Older forms"."""
 ADVERTISE = value(
     "--advertise",
     "HOST",
@@ -215,11 +217,11 @@ KEY = (JOIN, NO_KEY, value("--key-folder", None, None, argparse.SUPPRESS))
 CLUSTER = value("--cluster", None, None, argparse.SUPPRESS, default="")
 """For a parent process that knows which cluster its broker and its reference serve."""
 REPORTS_TO_PARENT = switch("--steered")
-"""For a process that serves the web page, or was started from there. The process reports on standard output, and exits
-when standard input closes."""
+"""Marks a child process that Coreto has started: a role of `up --processes`, the web server, or a scenario, tour or
+script that the page runs. The process reports on standard output, and exits when standard input closes."""
 CHILD_PROCESS_FLAGS = (REPORTS_TO_PARENT, switch("--from-parent"), switch("--detailed"), switch("--restarted"))
-"""For a process that `up --processes` started. With `--from-parent`, its first line of input replaces the flags that
-configure the role."""
+"""For a process that `up --processes` started; `launch.options.RoleOptions` explains each. With `--from-parent`, the
+first line of input replaces the flags that configure the role."""
 _RUN_ROLE = "launch.roles:run_role_command"
 _OWN_ADDRESS = (LISTEN, BASE_PORT, ADVERTISE)
 _RECORDING = (*CHILD_PROCESS_FLAGS, *under(OUTPUT, JOURNAL, OLDER_FORMS))
@@ -354,7 +356,8 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:r
 ))  # fmt: skip
 
 _MEMBERS = (*CLUSTER_LOCATION, REFERENCE, JSON, value("--join", "CODE", types.join_code, argparse.SUPPRESS))
-"""`--join` is accepted because a release had it; the code gives no right to change the voters."""
+"""The flags of `members`, `promote` and `remove`. `--join` has no effect on them; it is accepted because an earlier
+release had it."""
 MEMBER_COMMANDS = (
     Command("members", N_("list voters and learners"), "operate.members:run_members", _MEMBERS),
     Command("promote", N_("turn a learner into a voter"), "operate.members:run_members", (SERVER, *_MEMBERS)),

@@ -1,7 +1,8 @@
 """Parses the command line: builds the parsers from `commands`, and reports usage errors as one sentence.
 
-It repairs pasted text, puts the command first, takes defaults from the environment and the settings file, lets argparse
-parse, and imports the command's function.
+`parse` has five steps. It repairs dashes and quotes that were pasted from formatted text, moves the command before its
+flags, takes defaults from the environment and the settings file, lets argparse parse, and imports the command's
+function. In `Command.actions`, an *action* is a subcommand; an `argparse.Action` is argparse's object for one flag.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ class _Parser(argparse.ArgumentParser):
         super().__init__(allow_abbrev=False, formatter_class=_help_formatter(), **settings)
 
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:  # noqa: ANN401 -- argparse's own
-        """Remove quotes that were copied along with a value."""
+        """Convert a value, after removing quotes that were copied along with it. Chat messages and arguments with
+        `nargs` keep their quotes."""
         is_text = action.nargs is not None or action.type is argument_types.message
         return super()._get_value(
             action, arg_string if is_text else normalize_value(action, without_quotes(arg_string))
@@ -200,13 +202,16 @@ def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace
 
 
 def _asks_only_for_help(arguments: list[str]) -> bool:
-    """Whether this is `coreto --lang pt --help`, which is no question about `up`."""
+    """Whether the arguments are only `--help` and perhaps a language. Without a command, `coreto --lang pt --help`
+    would otherwise show the help of `up`, and not the overview."""
     language = language_flag(arguments)
     other_arguments = set(arguments) - {"--lang", language, f"--lang={language}"}
     return other_arguments in ({"--help"}, {"-h"})
 
 
 def _all_command_parsers() -> Iterator[argparse.ArgumentParser]:
+    """Yield the parser of every command. This is a generator, so the slow `build` runs only if a settings file needs
+    checking."""
     _top_level_parser, commands = build()
     yield from commands.values()
 
@@ -256,6 +261,7 @@ def _repair_pasted_arguments(arguments: list[str], flags: set[str]) -> list[str]
 
 
 def flag_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
+    """Yield every flag and positional argument of a parser, including those of its subcommands."""
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for command in action.choices.values():

@@ -32,7 +32,7 @@ def say(text: str) -> None:
 
 
 def _notice_lines(text: str) -> list[str]:
-    # A prompt leaves the last column free, and would wrap a line that reaches it once more.
+    # One column less: the prompt keeps the last column free, and would wrap a line of the full width a second time.
     return fit_line(visible(text), columns(sys.stderr) - 1)
 
 
@@ -55,7 +55,7 @@ def fail(text: str, status: int = FAILED, *, as_json: bool = False) -> int:
 
 def show(result: Result, data: Mapping[str, object], *, as_json: bool) -> None:
     """Print the result of a command, as text or as JSON."""
-    result = for_person(result) if sys.stdout.isatty() else result
+    result = for_person(result) if sys.stdout.isatty() else result  # a terminal may get a shorter table
     lines = [json_line(dict(data))] if as_json else render(result, columns(sys.stdout))
     write_lines(sys.stdout, lines)
 
@@ -81,6 +81,7 @@ def show_failure(error: ExplainedError, options: argparse.Namespace) -> int:
 
     A role in a child process reports the reason to its parent instead.
     """
+    # `steered` is the hidden flag that marks a child process.
     if getattr(options, "steered", False) and options.command in ROLES:
         from coreto.launcher.supervision.child import report_start_error
 

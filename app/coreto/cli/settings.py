@@ -35,12 +35,14 @@ PATH_METAVARS = frozenset({"FOLDER", "FILE", "NAME|FILE", "PLACE", "TARGET", "SO
 FORMER_NAMES = {"view": {"shape": "publications"}}
 """Earlier names of settings, for each command."""
 ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
-"""Filters with the name of a chat setting: `channel = "geral"` opens a channel, and must not shorten an export.
-With `--older-forms` it does."""
+"""Settings that these commands read only from their own table in the file, such as `[export]`. A general `channel =
+"geral"` is meant to open that channel in the chat, and must not filter an export. With `--older-forms` it does."""
 USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
-"""Settings that mean something else for another command. Outside a table they count for both, with a warning."""
+"""For each command, the settings whose name means something else for another command, and that other command. For
+example, `rate` above the tables applies to both `bench` and `bot`, so `bench` prints a warning."""
 COMMAND_LINE_ONLY = frozenset({"erased_user", "erased_entry", "class_csv", "due_exercise"})
-"""Flags that no setting fills, by their `dest`: `user = "ana"` is meant for the chat, and must not erase her texts."""
+"""Flags that no setting fills, by their `dest`. For example, `user = "ana"` is meant for the chat, and must not make
+`coreto erase` erase her texts."""
 ON = frozenset({"1", "true", "yes", "on"})
 OFF = frozenset({"", "0", "false", "no", "off"})
 """The allowed values of a variable whose flag takes no value."""
@@ -88,7 +90,8 @@ def apply_settings(
             action.default = value
             action.required = False
         decided_actions |= set(layer) | _excluded_by(parser, enabled_actions)
-    if _command(parser) == "up":  # its data folder may remember the others (see `lab_options`)
+    if _command(parser) == "up":
+        # The data folder may remember values for the options that the user has not set (see `launch.lab_options`).
         parser.set_defaults(chosen={action.dest for action in decided_actions})
 
 
@@ -170,7 +173,9 @@ def _from_environment(
             for former_name, current_name in FORMER_NAMES.get(_command(parser), {}).items()
             if current_name == name
         ]
-        underscored_name = name.replace("-", "_")  # differs from `dest` in a few flags, which then have two variables
+        # The variable is named after the flag's `dest`. If the flag's own name differs, that works too:
+        # `--from` is CORETO_SINCE or CORETO_FROM for `coreto diagram`.
+        underscored_name = name.replace("-", "_")
         if environ.get(PREFIX + underscored_name.upper()):
             aliases.append(underscored_name)
         for variable in (PREFIX + alias.upper() for alias in (*aliases, action.dest)):
@@ -278,7 +283,8 @@ def _setting_names(parser: argparse.ArgumentParser) -> list[str]:
 
 
 def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iterator[Difference]:
-    """`names`: the settings of each command."""
+    """Yield each unknown table, unknown setting and damaged text in the file. `names` has the settings of each
+    command."""
     from coreto.texts.toml_shape import closest
 
     all_names = sorted({name for command_names in names.values() for name in command_names})
@@ -306,7 +312,7 @@ def _entry_mistakes(key: tuple[str, ...], value: object, known_names: list[str])
         yield key, _("the language is the same for all commands: write it above the first table")
     # A character below the space is a control character.
     elif any(isinstance(item, str) and min(item, default=" ") < " " for item in _as_list(value)):
-        # "dados\turma" has a tab in it.
+        # Usually a Windows path: in TOML's double quotes, "dados\turma" has a tab in it.
         yield key, _("this text has a tab or a line break: if it contains \\, write it in single quotes")
 
 
@@ -370,7 +376,7 @@ def read_settings_file(environ: Mapping[str, str]) -> TomlFile | None:
     exists = os.path.exists(name)  # noqa: PTH110 -- never raises
     if not name or (FILE_VARIABLE not in environ and not exists):
         return None
-    if exists and not Path(name).is_file():  # it is read twice, and a pipe would block
+    if exists and not Path(name).is_file():  # a pipe would block: `file_language` reads the file too
         reason = _("it is not a regular file")
         raise ExplainedError(_("The settings file {file} cannot be read: {reason}", file=name, reason=reason))
     from coreto.texts.toml_file import read_toml_file

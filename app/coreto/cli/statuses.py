@@ -1,4 +1,5 @@
-"""Exit statuses (architecture.md §9); each kind of `ClientError` has its own status, from 4 to 6."""
+"""The exit statuses of all commands (architecture.md §9). `client.errors` adds three more: 4 if the cluster cannot be
+reached, 5 for a timeout, and 6 for a protocol error."""
 
 from coreto.texts import ExplainedError
 
@@ -9,7 +10,9 @@ USAGE = 2
 UNKNOWN = 3
 """A check reached no verdict."""
 INTERNAL = 70
+"""A bug in Coreto."""
 INTERRUPTED = 130
+"""Ctrl-C or another signal cut the command short, or the reader closed its output."""
 
 
 class CommandError(ExplainedError):

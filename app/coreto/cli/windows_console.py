@@ -60,6 +60,7 @@ def is_alone() -> bool:
 
     process_ids = (ctypes.c_ulong * PROCESSES_MAX)()
     count = ctypes.windll.kernel32.GetConsoleProcessList(process_ids, PROCESSES_MAX)
-    # The parent of the one-file program is its boot program. Any other parent in this console is a shell.
+    # The one-file executable runs as two processes: a boot program that unpacks it, and its child. In any other
+    # installation, a parent in this console is a shell.
     own_ids = {os.getpid(), os.getppid()} if unpacked_folder() else {os.getpid()}
     return 0 < count <= PROCESSES_MAX and set(process_ids[:count]) <= own_ids

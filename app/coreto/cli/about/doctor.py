@@ -1,4 +1,8 @@
-"""`coreto doctor`: checks whether a cluster can run on this computer, and gives advice."""
+"""`coreto doctor`: checks whether a cluster can run on this computer, and gives advice.
+
+Each `check_...` function examines one subject, and yields a `Finding`. Only a finding of the level `FAIL` makes the
+command fail.
+"""
 
 from __future__ import annotations
 
@@ -385,6 +389,8 @@ def check_names() -> Iterator[Finding]:
 
 
 def _resolved(names: Sequence[str]) -> dict[str, str]:
+    """Return the address of each name that resolves in time. A lookup cannot be given a timeout, so each runs in a
+    thread of its own."""
     addresses: dict[str, str] = {}
 
     def resolve(name: str) -> None:
@@ -404,6 +410,8 @@ def _hosts_file() -> str:
 
 def check_firewall(base_port: int) -> Iterator[Finding]:
     """Report which firewall is installed, and how to open Coreto's ports to other computers."""
+    # From the broker's port to the last port of a joined server. With a cluster key, programs also use a second port,
+    # `PEER_PORT_STEP` higher.
     public_range = base_port, base_port + ports.JOINED[-1]
     ranges = public_range, tuple(port + PEER_PORT_STEP for port in public_range)
     caveat = _("This matters only when other machines take part (--listen).")

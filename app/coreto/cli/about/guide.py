@@ -32,6 +32,7 @@ def run_guide(options: argparse.Namespace) -> int:
         title = _("Chapters: {count}. Read one with `coreto guide NAME`.", count=len(rows))
         headings = Column("name", _("name")), Column("title", _("title"))
         names = [chapter.name for chapter in all_chapters]
+        # A terminal shows only the names, unless the user has asked for `all`.
         brief = Rows(title, headings[:1], ((names,),), _("To see their titles, run `coreto guide all`."))
         table = Rows(title, headings, rows, brief=None if options.name else brief)
         show(table, data_of(table), as_json=options.json)
@@ -56,7 +57,8 @@ def run_guide(options: argparse.Namespace) -> int:
 
 
 def _solution_of(chapter: Chapter, pages: dict[str, bytes]) -> str:
-    """Return the worked solution of an exercise as a last section, since a terminal cannot follow the link to it."""
+    """Return the worked solution of an exercise as a last section, since a terminal cannot follow the link to it. For
+    any other chapter, return an empty string."""
     path = PurePosixPath(chapter.path)
     file_name = path.stem.replace("-", "_") + ".py"
     source = pages.get(f"exercises/{file_name}")
@@ -91,6 +93,7 @@ def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
 
 
 def _sheets(pages: dict[str, bytes]) -> dict[str, bytes]:
+    """Return a printable question sheet for each lesson in each language, by the path of its .txt file."""
     sheets = {}
     for language in LANGUAGES:
         with speaking(language):

@@ -18,10 +18,11 @@ class Group(NamedTuple):
 
     heading: str
     first: str
-    """The commands on the first screen."""
+    """The commands that `coreto --help` lists."""
     further: str
+    """The commands that only `coreto help` lists."""
     is_explained: bool = True
-    """False if the first screen only names the commands."""
+    """False if `coreto --help` only names the commands, without a line about each."""
 
 
 GROUPS = (

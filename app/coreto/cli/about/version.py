@@ -1,4 +1,5 @@
-"""`coreto --version`: the release, the commit, and the number of everything that is stored or replicated."""
+"""`coreto --version`: the release, the commit, and the version number of each format that Coreto stores or
+replicates."""
 
 from __future__ import annotations
 

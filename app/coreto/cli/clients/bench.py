@@ -2,6 +2,9 @@
 
 This module turns the flags into a `Benchmark`, and prints the results; `coreto.benchmark` measures. Each run starts
 this command again as `coreto bench load`, which generates the load.
+
+A *case* is one combination of the flags' values, such as 8 clients with a window of 64. A `Figure` has all runs of one
+case; its `void` says why one of them is invalid.
 """
 
 from __future__ import annotations
@@ -137,6 +140,7 @@ def _benchmark(options: argparse.Namespace) -> Benchmark:
 
 
 def _running_target(options: argparse.Namespace) -> Target | None:
+    """Return the running cluster that --host or --broker names, or None if the benchmark starts its own."""
     if not (options.host or options.broker):
         return None
     options.host = options.host or LOOPBACK
@@ -161,6 +165,8 @@ def _report_lines(figures: Sequence[Figure], options: argparse.Namespace) -> lis
 
 
 def _table(figures: Sequence[Figure]) -> Rows:
+    """Return a row for each case. The last three columns show how disturbed the machine was in the worst run: the time
+    of a disk sync, the system's load, and the share of CPU time that other virtual machines took (`steal`)."""
     metric_names = list(dict.fromkeys(name for figure in figures for name in figure.medians))
     main_metric = next(iter(metric_names), "")
     headings = [*figures[0].case, *metric_names, f"{main_metric} min", f"{main_metric} max", "sync_ms", "load", "steal"]

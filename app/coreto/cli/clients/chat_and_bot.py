@@ -33,6 +33,7 @@ from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, read_file
 
 REFUSED = 1
+"""The exit status of `coreto bot` if a message was refused or lost."""
 SCRIPT_BYTES_MAX = 10_000_000
 """Maximum size of a file with commands, in bytes."""
 NAME_LETTERS_MAX = 100
@@ -63,6 +64,7 @@ def run_chat(options: argparse.Namespace) -> int:
         proxy=role_address(options, options.proxy_sub, ports.XPUB),
         reference=role_address(options, options.reference, ports.REFERENCE),
         timestamp=options.timestamp,
+        # If only one of the two is given, the other is a default, and may belong to another cluster.
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
     )
@@ -75,6 +77,7 @@ def run_chat(options: argparse.Namespace) -> int:
         stderr=sys.stderr,
         user=options.user,
         channel=options.channel,
+        # The prompt remembers its users separately for each broker's address.
         memory=FileMemory(folder / re.sub(r"\W+", "-", broker)[:NAME_LETTERS_MAX]) if folder else None,
         script=script,
         welcome=[_("Chat at {broker}. Type /help for the commands, /quit to leave.", broker=broker)],
@@ -156,6 +159,8 @@ def _sent_and_failed(runners: Sequence[_BotRunner]) -> tuple[int, int]:
 
 
 class _BotRunner:
+    """One bot with its own client; `run` is the body of its thread."""
+
     def __init__(self, name: str, options: argparse.Namespace) -> None:
         self._client = _bot_client(options)
         self._client.is_command_line = True
@@ -188,6 +193,7 @@ class _BotRunner:
 
 
 def _chat_folder() -> Path | None:
+    """Return the folder for the prompt's history and saved users, or None if it cannot be created."""
     folder = default_folder("chat")
     try:
         make_folder(folder)

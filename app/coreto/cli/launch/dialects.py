@@ -1,4 +1,8 @@
-"""`coreto dialects`, and the flags that select a role's dialect (protocol.md §4 rule 7)."""
+"""`coreto dialects`, and the flags that select a role's dialect.
+
+A dialect is a small file that renames services and fields, so that Coreto can talk to programs that use other words
+(protocol.md §4, rule 7).
+"""
 
 from __future__ import annotations
 

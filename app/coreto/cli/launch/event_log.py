@@ -48,4 +48,5 @@ def _print_as_sentence(print_line: Callable[[str], None], event: Event) -> None:
 
 def _print_as_json(event: Event) -> None:
     if not isinstance(event, Traffic):
+        # If nobody reads the output, lines are skipped, so that the cluster is not blocked.
         write_lines(without_waiting(sys.stdout), [msgspec.json.encode(event).decode()])

@@ -48,7 +48,8 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
 
 
 def _with_remembered_options(options: UpOptions, contents: FolderContents) -> UpOptions:
-    """Loopback stays the default, unless the cluster cannot work without other machines."""
+    """Return the options with the folder's number of servers and, in a lab, its address, ports and rate limit. The
+    cluster listens on the network again only if it cannot work without other machines; else it stays on loopback."""
     # The folder has no server that could be started.
     if not contents.usable:
         return options

@@ -15,7 +15,8 @@ from coreto.wire.dialect import Format
 
 
 class CommonOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """A field has the name of its flag (see `cli.commands`), and a default if some commands lack that flag."""
+    """The options that `up` and the roles share. A field has the name of its flag, which `cli.commands` explains. It
+    has a default if some of these commands lack the flag."""
 
     command: str
     lang: str | None
@@ -42,6 +43,7 @@ class UpOptions(CommonOptions, frozen=True, kw_only=True):
     listen: str
     take_over: str | None
     lab_key: ClusterKey | None
+    """The value of `--join`."""
     teacher: ClusterKey | None
     ephemeral: bool
     json_view: bool
@@ -64,7 +66,8 @@ class UpOptions(CommonOptions, frozen=True, kw_only=True):
     is_lab: bool = False
     """Whether the cluster cannot work without other machines."""
     preferred: str = ""
-    """The address that invitations show, while this computer has it."""
+    """The address of this computer that the lab has used so far. Invitations show it, as long as the computer has
+    it."""
     seeds: tuple[str, ...] = ()
     """Addresses of the servers on other machines, after `--take-over`."""
 
@@ -111,7 +114,7 @@ class RoleOptions(CommonOptions, frozen=True, kw_only=True):
     genesis: int = 0
     """The number of servers that form a new cluster together, or 0 to join an existing one."""
     no_teacher: bool = False
-    """Whether a child process must do without the secret of the user who runs the cluster."""
+    """Whether a server in a child process gets no owner's secret, and so cannot act with the teacher's rights."""
 
 
 Options = TypeVar("Options", bound=CommonOptions)

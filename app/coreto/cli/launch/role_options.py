@@ -1,5 +1,6 @@
-"""The addresses, data folders and keys of the roles, from the flags (architecture.md §5: loopback by default).
+"""Derives the addresses, data folders and keys of the roles from the flags. `coreto key` is here too.
 
+By default, a role listens only on loopback (architecture.md §5), and each port is `--base-port` plus a fixed offset.
 The functions named `..._error` return a sentence for the user, or an empty string if all is well.
 """
 
@@ -64,8 +65,8 @@ def role_address(options: HostOptions, flag_value: str | None, port_offset: int)
 
 
 def journal_address(options: HostOptions, reference: str | None) -> str:
-    """Return the address of the journal that `coreto up` serves, or an empty string if the cluster does not use the
-    default ports, so that the user has given the address of its `reference`."""
+    """Return the address at which `coreto up` serves its journal. If the user has given the address of a `reference`,
+    the cluster may not use the default ports, so return an empty string."""
     return "" if reference else role_address(options, None, ports.JOURNAL)
 
 
@@ -79,7 +80,9 @@ def bind_addresses(options: RoleOptions, flag_value: Sequence[str] | None, *port
 def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | None = None) -> str:
     """Return the port for a server that binds to `host`, or `*` if the system should choose one.
 
-    `rank` is 0 for a server that joins an existing cluster. With `claims`, its port is reserved.
+    A server with a rank has a fixed port. `rank` is 0 if the server has none yet; on a network, it then takes the first
+    free port in `ports.JOINED`. With `claims`, that port is reserved against other Coreto programs that start at the
+    same time, until `claims` is closed.
     """
     if rank:
         return str(options.base_port + ports.FIRST_SERVER + rank)

@@ -211,6 +211,8 @@ class _RoleProgram:
         """Clean up after the role has stopped."""
 
     def run_until_stopped(self) -> int:
+        """Start the role, and wait until it ends; return the exit status. A stop request ends the wait with an
+        exception."""
         role = self._role
         try:
             role.begin()
@@ -333,7 +335,8 @@ class _JoinedServer(_StandaloneRole):
         return fan_out(self._print_notice_if_useful, self._keep_join_code_if_admitted, self._reporting.record)
 
     def _print_notice_if_useful(self, event: Event) -> None:
-        is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine  # nobody can type its advice
+        # That notice advises a command for the first machine's prompt, which is out of reach now.
+        is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine
         if not is_useless:
             _print_notice(event)
 
@@ -357,7 +360,8 @@ class _JoinedServer(_StandaloneRole):
             )
 
     def _host_for_others(self) -> str:
-        """While the cable is out, this computer may have no route and no address, but the server keeps its own."""
+        """Return the address at which other machines reach this one. Prefer the address that the server advertises:
+        while the network cable is out, the computer may have no route from which to derive one."""
         assert isinstance(self._role, ServerRole)
         advertised_host = host_of(self._role.address)
         return own_host(self._first_machine_host) if is_loopback(advertised_host) else advertised_host
@@ -431,9 +435,12 @@ class _JoinedServer(_StandaloneRole):
         return DONE if isinstance(error, KilledError) else super()._on_failure(role, error)
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        """`on_mark` confirms a `Mark`: a numbered command by which the launcher learns that all its earlier commands
-        have been carried out. `on_teacher` gets a *call*: a machine with the teacher's key says that it is the first
-        machine now."""
+        """Add two callbacks.
+
+        `on_mark` confirms a `Mark`. The launcher sends this numbered command after others, and learns from the
+        confirmation that they have been carried out. `on_teacher` is called when a machine with the teacher's key
+        announces that it is the first machine now (see `core.take_over`).
+        """
         return hooks._replace(on_mark=self._reporting.report_mark, on_teacher=self._follower_driver.on_call)
 
     def _on_command(self, command: bytes) -> None:
@@ -447,6 +454,7 @@ class _JoinedServer(_StandaloneRole):
             else:
                 self._role.stop()
         elif isinstance(decoded := decode_command(command), FirstMachine):
+            # The first machine describes itself to each server that connects.
             self._follower_driver.on_greeting(decoded)
         else:
             self._has_injected_full_disk |= isinstance(decoded, FillDisk)

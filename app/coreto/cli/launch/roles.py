@@ -1,6 +1,8 @@
 """The commands that run one role: `reference`, `broker`, `proxy`, `view`, `server`.
 
-`--genesis N` forms a new cluster of N servers; without it, a server joins an existing one.
+This module turns the flags into a role's configuration, which `role_program` then runs. A server needs the most
+steps, because it has a data folder and must find its cluster. `--genesis N` forms a new cluster of N servers; without
+it, a server joins an existing one.
 """
 
 from __future__ import annotations
@@ -94,6 +96,7 @@ def run_role_command(parsed: argparse.Namespace) -> int:
 
 
 def _run_for_parent(options: RoleOptions) -> int:
+    """Run a role as a child of `coreto up --processes`, which sends the configuration as the first line of input."""
     parent = ParentPipes()
     try:
         config = read_config(parent.read_first_line())
@@ -167,6 +170,7 @@ def _run_view(options: RoleOptions) -> int:
 
 
 def _run_server(options: RoleOptions) -> int:
+    # With --data and no --name, the name stays empty here, and `_start_server` takes it from the folder.
     name = options.name or ("" if options.data else default_server_name())
     if name and not options.name and (notice := saved_name_notice(name)):
         say(notice)
@@ -181,7 +185,8 @@ def _run_server(options: RoleOptions) -> int:
 
 
 def _settings(options: RoleOptions, binds: Sequence[str]) -> Settings:
-    """`binds`: the addresses at which clients reach the role."""
+    """Return the settings of a role. `binds` are the addresses at which clients reach it; they decide the default rate
+    limit."""
     rate = client_rate(options, [host_of(bind) for bind in binds])
     return Settings(dialect=chosen_dialect(options), client_rate=rate, older_forms=options.older_forms)
 
@@ -213,6 +218,7 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
         raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
     join_code = None if options.join is None else JoinCode(folder, options.join)
     if join_code is not None:
+        # If the folder has a key already, the new code replaces it only after it has worked (see `role_program`).
         join_code.keep_if_first()
     if bootstrap_record is not None:
         from coreto.launcher.offline.upgrade import upgrade
@@ -259,17 +265,19 @@ def _find_first_machine(
     has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
     if not has_addresses and not (first_machine and options.host in first_machine.replaced):
         options = replace(options, host=first_machine_host(options, directory))
-    names_another_machine = (
-        first_machine is not None and options.host != first_machine.host
-    )  # only then does the answer matter
+    # `runs_broker` opens a connection, and matters only if the host differs from the stored first machine.
+    names_another_machine = first_machine is not None and options.host != first_machine.host
     has_broker = names_another_machine and runs_broker(options)
     follower = FirstMachineFollower(options.host, first_machine, time.monotonic(), has_broker=has_broker)
     return replace(options, host=follower.host), follower
 
 
 def _store_voter_addresses(folder: Path, server: UsableServer, directory: Directory, host: str) -> None:
-    """Keep the addresses of the voters on `host`. When the first machine is lost and every address has changed, the
-    voters have no other way to find each other."""
+    """Store the current addresses of the voters that run on `host`, the machine that the user has named with --host.
+
+    When the first machine is lost, so is the reference. If every address has changed too, the voters have no other way
+    to find each other.
+    """
     listing = directory.latest
     if listing is not None and listing.cluster == server.bootstrap_record.cluster:
         addresses_on_host = {name: address for name, address in listing.servers.items() if host_of(address) == host}

@@ -1,8 +1,10 @@
-"""Chooses the name of a server, and checks that it is free.
+"""Chooses the name of a server that `coreto server` starts, and checks that the name is free.
 
-Without --name, it is the host name. A Mac takes its host name from each network, and a server under a new name would
-start empty beside its old data. So the name is saved, unless several machines may share the folder. The saved name
-counts only once its server has joined a cluster, or every clone of an image on which Coreto was tried would have it.
+Without --name, a server has the computer's host name, and its default data folder is derived from that name. But a Mac
+gets a new host name in each network, and its server would then start empty, beside its old data. So the name is saved
+in a file. There are two exceptions. Nothing is saved in a folder that several machines may share, such as a home folder
+on the network. And a saved name is used only if its server has joined a cluster; otherwise all machines cloned from one
+disk image on which somebody had tried Coreto would have the same name.
 """
 
 from __future__ import annotations
@@ -34,7 +36,8 @@ NAME_BYTES_MAX = 1000
 def default_server_name() -> str:
     """Return the saved name if its server has data, or else save and return the host name."""
     file = default_folder(NAME_FILE)
-    if not (system_name() == "windows" or is_on_own_disk(file.parent)):  # Windows has a local folder for it
+    # On Windows, the folder for program data is local to the machine.
+    if not (system_name() == "windows" or is_on_own_disk(file.parent)):
         return name_of_this_machine()
     with suppress(OSError, UnreadableError, RefusalError):
         if _has_joined(saved_name := clean_name(read_file(file, NAME_BYTES_MAX).strip())):
@@ -49,7 +52,7 @@ def default_server_name() -> str:
 def _has_joined(name: str) -> bool:
     try:
         return read_bootstrap_record(server_folder(name)) is not None
-    except (StoreError, OSError):  # damaged or in use; the start explains that
+    except (StoreError, OSError):  # the data exists, but is damaged or in use; starting the server reports that
         return True
 
 
@@ -88,7 +91,7 @@ def refuse_taken_name(name: str, reference: str) -> None:
     try:
         namesakes = [server for server in ask_list(context, reference) if server.name == name]
         replies = ask_each(context, namesakes, "status", timeout_ms=SERVER_TIMEOUT_MS)
-    except ClientError:  # the server waits for the reference, and says so
+    except ClientError:  # start anyway: the server will report that it waits for the reference
         return
     finally:
         end_context(context)

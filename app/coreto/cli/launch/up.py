@@ -98,29 +98,34 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
     if page:
         sinks.append(page.record)
     cluster = Cluster(cluster_description(options), _outputs(fan_out(*sinks), page, notify))
-    shutdown = ExitStack()  # in the opposite order: page, cluster
+    shutdown = ExitStack()  # it closes the page first, and then stops the cluster
     shutdown.callback(cluster.stop)
     if page:
         shutdown.callback(page.close)
     try:
         if not cluster.take_folder():
             return _join_running_cluster(cluster.folder, command_line_options, script)
-        if page:  # before the broker answers, or a program that waits for that would find no page
+        if page:
+            # Open the page's port before the cluster starts. A program may wait until the broker answers, and then
+            # expect the page too.
             page.take_usual_port(cluster.description.addresses)
         try:
             progress_line.show(_("Starting …"))
+            # A person gets the prompt even while voters on other machines are missing. A script needs a working
+            # cluster.
             is_scripted = script is not None or not (options.no_repl or sys.stdin.isatty())
             cluster.start(stop_request.TOKEN, waits_for_lab=options.ready_json or is_scripted)
         finally:
             progress_line.clear()
         tune_garbage_collector()
+        # `successor` is set if another machine has taken over the lab; nobody should then be invited to this one.
         if not is_loopback(options.listen) and not cluster.description.successor:
             _print_invitation(cluster, options)
         # If the usual ports were busy, another cluster may be using them.
         notices = _neighbour_notices(cluster) if options.base_port != lab_options.base_port else []
         return _serve(cluster, options, script, page, notices), command_line_options
     except AddressError as error:
-        error.flag = "--base-port"
+        error.flag = "--base-port"  # the flag that the error message advises
         raise
     finally:
         shutdown.close()
@@ -134,8 +139,8 @@ def _print_invitation(cluster: Cluster, options: UpOptions) -> None:
 
 
 def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
-    """Return where the cluster's notices and events go. The last item puts the monitor of invariants before the
-    sink."""
+    """Return where the cluster's notices and events go. The last item wraps the cluster's sink in a `MonitoringSink`,
+    which checks each event against the invariants."""
     return ClusterOutputs(
         notify,
         sink,
@@ -235,12 +240,13 @@ def _join_running_cluster(folder: DataFolder, options: UpOptions, script: TextIO
     page_lines = [_("See it in your browser: {address}", address=info["page"])] if info.get("page") else []
     welcome = [guest_notice, *page_lines, _first_steps_hint()]
     if options.base_port == ports.BASE_PORT and info["broker"].startswith("tcp://"):
-        # After /up, the clients find the cluster again.
+        # If this cluster stops and the user types /up, start it on the same ports, so that its clients find it again.
         options = replace(options, base_port=int(info["broker"].rpartition(":")[2]))
     no_input_notice = _("There is no input, so this prompt is closing. The cluster keeps running.")
 
     def keep_user(user: str) -> None:
-        """After /up, log in the user of this window, and not the last one of any window."""
+        """Remember who was logged in when this prompt closed, so that /up logs in the same user. The folder only knows
+        the last user of any window."""
         nonlocal options
         options = replace(options, user=user)
 
@@ -295,7 +301,8 @@ def _welcome_lines(info: dict[str, Any], options: UpOptions) -> list[str]:
 
 
 def _first_steps_hint() -> str:
-    """It names no server, because the last one may be a learner, whose death breaks nothing."""
+    """The hint says `/kill coordinator`, and names no server: a fixed name such as s3 may belong to a learner, whose
+    death breaks nothing."""
     return _("Break it: /kill coordinator. Try more: /learn. Commands: /help. Leave: /quit.")
 
 

@@ -34,7 +34,8 @@ def refuse_contradictions(options: UpOptions) -> None:
 
 
 def with_free_ports(options: UpOptions) -> UpOptions:
-    """Return the options with other ports, if the default ones are in use and nobody relies on them."""
+    """Return the options with other ports if the default ones are in use. The ports stay as they are if others may rely
+    on them: in a lab, without a prompt, or if the user has chosen them."""
     if options.is_lab or options.no_repl or options.base_port != ports.BASE_PORT:
         return options
     if not options.ephemeral:
@@ -58,12 +59,14 @@ def cluster_description(options: UpOptions) -> ClusterDescription:
         language=reply_language(options),
         processes=options.processes,
         owner=own_secret(secret_file()),
-        # At the prompt, /why needs the messages to explain an entry. A service records them once its page is open.
+        # `detailed` also records each message between the roles, which /why needs at the prompt. Without a prompt, that
+        # recording begins only when somebody opens the page.
         detailed=options.journal is not None or not options.no_repl,
         heartbeats=options.journal is not None,
         views=("text", "json") if options.json_view else ("text",),
         with_foreign=options.foreign_servers,
         log=options.log,
+        # The rate limit for the case that the cluster is opened to other machines later.
         open_rate=client_rate(options, [EVERYWHERE]),
         seeds=options.seeds,
         settings=Settings(

@@ -39,11 +39,13 @@ PROGRESS_SECONDS = 1.0
 
 
 def run_data(options: argparse.Namespace) -> int:
+    """Find the data folder that the user means, and run one of the five commands on it."""
     commands = {"backup": _back_up, "restore": _restore, "reset": _reset, "recover": _recover, "move-log": _move_log}
     data = cluster_folder(options.data)
     names = getattr(options, "names", [])
     if options.data is None and len(names) == 1 and not DataFolder(data).server(names[0]).exists():
-        joined_server_folder = server_folder(names[0])  # a server that joined with `coreto server`
+        # `coreto reset NAME` may mean a server of `coreto server`, which has a default folder of its own.
+        joined_server_folder = server_folder(names[0])
         if joined_server_folder.exists():
             data = joined_server_folder
     if options.data is None and options.command != "restore":
@@ -70,7 +72,8 @@ def require_default_folder(data: Path) -> None:
 
 @contextmanager
 def reporting_moved_files(data: Path) -> Iterator[None]:
-    """If the block replaces the servers, say where the user's own files from their folder are."""
+    """After the block, say where the user's own files are now, if they were moved. A command that makes a new cluster
+    renames the folder `servers/`, and with it any file that the user has put there."""
     old_servers = None
     with suppress(OSError):  # the command explains a folder that cannot be read
         old_servers = DataFolder(data).next_old_servers()
@@ -290,6 +293,7 @@ def _report_new_cluster(
         "servers": names,
         "last": last_index,
     }
+    # The database lies directly in the folder if that belongs to a single server, and not to `coreto up`.
     if (data / FILE_NAME).exists():
         template = N_(
             "{folder} now holds the log of {names}, {extent}, for a new cluster. Its first start copies that log to "

@@ -1,6 +1,7 @@
-"""`coreto exec`, `status`, `watch` and `wait`: control a running cluster.
+"""`coreto exec`, `status`, `watch` and `wait`: control a running cluster from a shell or a script.
 
-A cluster on this computer is found through its data folder, which has the address of its control endpoint.
+A cluster on this computer is found through its data folder, which has the address of its control endpoint. The commands
+then use a `ChatSession`, the same object that a prompt uses, but without a screen.
 """
 
 from __future__ import annotations
@@ -71,6 +72,7 @@ def run_watch(options: argparse.Namespace) -> int:
         if not options.json:
             _print_heading(options.line)
 
+    # The event is never set, so waiting for it is a sleep.
     pause = threading.Event()
     status = DONE
     executions = 0
@@ -113,7 +115,8 @@ def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
 
 
 def _join_arguments(arguments: list[str]) -> str:
-    """Join the arguments into one line, and put quotes around names with spaces. The last argument needs no quotes."""
+    """Join the arguments into one prompt line. The shell has removed the quotes, so put them back around a name with
+    spaces. The last argument, such as the text of a message, needs none."""
     if len(arguments) == 1:
         return arguments[0]
     command, *inner_arguments, last_argument = arguments

@@ -97,6 +97,8 @@ def _json_report(
 
 
 def _selection(options: argparse.Namespace, best_server: FileSummary) -> Selects:
+    """Return the function that decides whether a text in the log is erased. With --entry, it also selects the
+    duplicates that retries of the same request have left in the log."""
     if options.erased_user is not None:
         return written_by(options.erased_user)
     if options.erased_entry is not None:
@@ -117,7 +119,8 @@ def _preview(best_server: FileSummary, selects: Selects) -> tuple[int, list[str]
 
 
 def _copies_with_data(offline: OfflineFolder) -> list[Path]:
-    """Return the earlier copies, without folders of such a name that hold only the user's own files."""
+    """Return the copies of the data that earlier commands have set aside. Leave out a folder that has such a name, but
+    holds none of Coreto's files."""
     return [copy for copy in offline.cluster.earlier_copies() if has_own_files(copy)]
 
 

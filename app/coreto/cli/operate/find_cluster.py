@@ -1,8 +1,10 @@
-"""Points a command at its cluster: the one that runs on a data folder, or the one that a server on `--host` belongs to.
+"""Finds the cluster that a command such as `coreto chat` should talk to, and puts its address into the options.
 
-A cluster may listen at one address only (`--listen`), or on other ports because the usual ones were busy.
+A cluster on this computer is found through its data folder, because it may not be at the usual address: it may listen
+at one network address only (`--listen`), or on other ports because the usual ones were busy.
 
-In a lab, any server can tell where the first machine is. A `Directory` remembers such answers.
+In a lab, `--host` may name any machine that runs a server, since each server knows where the first machine is. A
+`Directory` remembers what the servers have answered.
 """
 
 from __future__ import annotations
@@ -56,6 +58,7 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
                 )
             )
         return
+    # If another machine has taken over the lab, use its broker.
     broker = info.get("successor", info)["broker"]
     options.host = host_of(broker)
     options.base_port = int(broker.rpartition(":")[2])
@@ -124,7 +127,8 @@ def _answering_servers(context: Context, options: argparse.Namespace) -> list[Li
 
 
 def teacher_chat(folder: DataFolder, info: dict[str, Any], context: Context | None = None) -> NetworkChat:
-    """Connect to the cluster that runs on a folder, with the teacher's rights. `info`: its reply to `Info`."""
+    """Connect to the cluster that runs on a folder, with the teacher's rights. `info` has the cluster's addresses, as
+    `ControlClient.info` returns them."""
     servers = {server["name"]: server["address"] for server in info["servers"]}
     # `near`, in a lab, has the addresses for programs on this computer.
     endpoints = msgspec.convert(info.get("near") or info | {"servers": servers}, Endpoints)

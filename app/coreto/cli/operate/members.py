@@ -44,11 +44,12 @@ def _run_command(membership: Membership, options: argparse.Namespace) -> tuple[R
         members = membership.members()
         return members_table(members), {**_as_data(members), "members": member_rows(members)}
     if options.command == "promote":
-        # `coreto up` stops a server of its own that has lost its vote. If it runs on this computer, let it start that
-        # server again.
+        # `coreto up` stops one of its servers when that server's vote goes to another machine; the server then *rests*.
+        # It must run again before it can be promoted.
         _with_own_cluster(options, lambda control: control.wake(options.server))
         name, members = membership.promote(options.server)
         return promotion_result(name, members), {"promoted": name, **_as_data(members)}
+    # The command is `remove`. A resting server has no vote to remove.
     _with_own_cluster(options, lambda control: control.refuse_resting(options.server))
     name, members = membership.remove(options.server)
     return removal_result(name, members), {"removed": name, **_as_data(members)}

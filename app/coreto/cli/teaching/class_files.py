@@ -1,4 +1,9 @@
-"""Reads the files of a class from folders and archives. No file runs here, and none that lacks a `Node` ever does."""
+"""Reads the exercise files that the students of a class have handed in, from folders and archives.
+
+This is the first step of `coreto simulate FOLDER`; `class_roster` and `class_table` follow. A solution is a file with a
+subclass of `Node`. This module looks for one in the text, and runs no file. A file without one is never run later
+either.
+"""
 
 from __future__ import annotations
 
@@ -21,18 +26,20 @@ from coreto.tools.check.classes.hand_ins import NESTING_MAX
 from coreto.tools.compose.folders import RESULTS_MARKER, files_in, is_litter, natural_sort_key
 
 PYTHON_ENDINGS = (".py", ".py.txt")
-"""Notepad adds the second."""
+"""Notepad may add `.txt` to the name of a file that it saves."""
 
 
 class Content(Enum):
     """What a file was found to be."""
 
     NODE = auto()
+    """A Python file or a notebook that seems to have a subclass of `Node`."""
     UNREADABLE = auto()
     """A Python file or an archive that may hide a solution."""
     NO_NODE = auto()
     """A Python file without a subclass of `Node`."""
     OTHER = auto()
+    """Anything else, such as a PDF, or a notebook without a solution."""
     EMPTY_FOLDER = auto()
 
 
@@ -40,7 +47,7 @@ class ClassFile(NamedTuple):
     """A file below one of the command's arguments."""
 
     name: Path
-    """It leads through archives as if they were folders."""
+    """The path to show. It leads through archives as if they were folders, as in `class/ana.zip/lamport.py`."""
     content: Content
     source: str = ""
     problem: str = ""
@@ -82,6 +89,8 @@ def _paths(names: Iterable[str]) -> Iterator[Path]:
 
 
 def _read(path: Path, name: Path, nesting: int) -> list[ClassFile]:
+    """Read a file, a folder or an archive. `path` is where it really is, perhaps in a temporary folder, and `name` is
+    the path to show. `nesting` counts the archives around it."""
     if path.is_dir():
         return _read_folder(path, name, nesting)
     try:
@@ -104,12 +113,14 @@ def _read(path: Path, name: Path, nesting: int) -> list[ClassFile]:
 def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
     files = []
     for file in files_in(folder):
+        # macOS adds a file `._NAME` with metadata for each file; it is no code.
         if archive_ending(file) or (_is_code(file) and not file.name.startswith("._")):
             files += _read(folder / file, name / file, nesting)
         elif not file.name.startswith("."):
             files.append(ClassFile(name / file, Content.OTHER))
     used_folders = {parent for file in files for parent in (file.name, *file.name.parents)}
-    for pattern in ("*/", "*/*/"):  # the second is for a class inside one more folder
+    # A student who has handed in an empty folder needs a row too. "*/*/" is for a class inside one more folder.
+    for pattern in ("*/", "*/*/"):
         for path in filter(_is_own_folder, folder.glob(pattern)):
             path_name = name / path.relative_to(folder)
             if path_name not in used_folders and (path.parent == folder or path_name.parent in used_folders):

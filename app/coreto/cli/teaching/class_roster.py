@@ -1,6 +1,8 @@
-"""Decides who handed in which files, and which of them get a row in the teacher's table.
+"""For `coreto simulate FOLDER`: decides who handed in which files, and which of them get a row in the teacher's table.
 
-A *hand-in* is one entry of the class's folder: a student's folder, archive or file. Each gets at least one row.
+A *hand-in* is one entry of the class's folder: a student's folder, archive or file. Each gets at least one row. `ours`
+are the files that equal one of Coreto's own: the *starter* of an exercise, or its worked solution. They appear if a
+student has copied one, or has handed in the manual that `coreto guide --save` wrote.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from coreto.tools.check.classes.archives import archive_ending
 from coreto.tools.compose.folders import name_list, natural_sort_key
 
 NO_NODE, OUR_SOLUTION = "no-node", "our-solution"
-"""The rules of the rows that have nothing to judge."""
+"""The values of `Entry.rule` for a row that has nothing to judge: no solution was found, or only Coreto's own."""
 MANUAL_FOLDER = "exercises"
 """The folder of our files in a saved manual."""
 _EXERCISE_STEMS = {Path(exercise.file_name).stem for exercise in EXERCISES.values()}
@@ -34,6 +36,7 @@ class Entry(NamedTuple):
     """What is to be judged, if anything."""
     remark: str = ""
     rule: str | None = None
+    """Why there is nothing to judge: `NO_NODE` or `OUR_SOLUTION`."""
 
 
 def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles) -> list[Entry]:
@@ -45,13 +48,19 @@ def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles) -> l
         own_names = [file.name for file in solutions if not _is_from_manual(file.name, ours)]
         for hand_in, own_files in _hand_ins(root, files, own_names).items():
             entries += _entries(hand_in, in_order(own_files), ours)
+    # A module that a solution imports from its folder is no hand-in of its own.
     helpers = _helper_names([entry.file for entry in entries if entry.file])
     entries = [entry for entry in entries if entry.file or entry.name not in helpers]
     return sorted(entries, key=lambda entry: natural_sort_key(entry.name))
 
 
 def _hand_ins(root: Path, files: list[ClassFile], solution_names: list[Path]) -> dict[Path, list[ClassFile]]:
-    """Group the files by their hand-in. A platform may have wrapped the class in further folders or archives."""
+    """Group the files by their hand-in.
+
+    A learning platform may have wrapped the class in further folders or archives. So descend while a folder has only
+    one child. In the first folder with several, each child is a hand-in. If the descent reaches a single file, or a
+    folder with one student's solutions, everything is one hand-in.
+    """
     folder = root
     while files and all(file.name != folder for file in files) and not _is_one_students(folder, solution_names):
         children = {file.name: folder / file.name.relative_to(folder).parts[0] for file in files}
@@ -82,11 +91,13 @@ def _without_ending(path: Path) -> Path:
 
 
 def _is_from_manual(name: Path, ours: dict[Path, OurFile]) -> bool:
-    """A saved manual has all five exercises in a folder of that name."""
+    """Whether a file is part of a saved manual: it is Coreto's own, and lies in a folder `exercises` with at least one
+    other such file."""
     return name in ours and name.parent.name == MANUAL_FOLDER and sum(other.parent == name.parent for other in ours) > 1
 
 
 def _entries(path: Path, files: list[ClassFile], ours: dict[Path, OurFile]) -> Iterator[Entry]:
+    """Yield the rows of one hand-in: one for each possible solution, or else one that says why there is none."""
     hand_in = path.name or path.resolve().name
     candidates = [file for file in files if file.content in (Content.NODE, Content.UNREADABLE)]
     own_candidates = [file for file in candidates if not _is_from_manual(file.name, ours)]

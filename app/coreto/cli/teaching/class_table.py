@@ -1,4 +1,8 @@
-"""`coreto simulate FOLDER`, or several files: judges a class, and prints at least one row for each hand-in."""
+"""`coreto simulate FOLDER`, or several files: tests the exercises of a whole class, and prints a table for the teacher.
+
+`class_files` reads the files, `class_roster` gives each student's hand-in at least one row, and `judge_class` runs the
+solutions. The table also compares how many messages each solution sends with the number for Coreto's worked solution.
+"""
 
 from __future__ import annotations
 
@@ -95,6 +99,8 @@ def _is_table(name: Path, csv_path: Path | None) -> bool:
 
 
 def _due_exercise(options: argparse.Namespace) -> str | None:
+    """Return the exercise that --exercise names, or None without that flag. Raise `CommandError` if there is none of
+    that name."""
     if options.due_exercise is None:
         return None
     name: str = options.due_exercise.removesuffix(".py").replace("_", "-")

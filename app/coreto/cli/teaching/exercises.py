@@ -1,4 +1,8 @@
-"""The exercises on the command line: `coreto learn NAME` writes a starter, and `coreto simulate FILE` tests it."""
+"""The exercises on the command line: `coreto learn NAME` writes a starter, and `coreto simulate FILE` tests it.
+
+A *starter* is the Python file that the learner completes. An exercise has *levels*, and each level is simulated with
+many *seeds*; a seed fixes the random order of events and faults. The first failure is shown as a diagram of its steps.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ from coreto.texts.user_text import UnreadableError, excerpt, reason_of, with_hom
 
 DEFAULT_SEEDS = range(200)
 SOURCE_CHARACTERS_MAX = 200
-"""How much of a line of her file is quoted."""
+"""Maximum characters that are quoted from a line of the learner's file."""
 SHORT_DIAGRAM_LINES = 15
 """A longer diagram pushes the failure's sentence off a small screen, so the sentence is repeated below it."""
 
@@ -105,13 +109,17 @@ class _Session:
         self._options = options
         self._seeds = chosen_seeds(options)
         self._is_debugging = self._seeds.stop == self._seeds.start + 1
+        """With a single seed, the run is repeated so that the learner's `print` and `breakpoint` work."""
         self._exercise: Exercise | None = None
         self._passed_levels: list[int] = []
         self._is_solved = False
+        """Whether all levels have passed with at least the default seeds."""
         self._failed_level: int | None = None
         self._failed_seed: int | None = None
         self._steps: list[ToldStep] = []
+        """The steps of the failed run, for the diagram."""
         self._story: list[ToldEvent] = []
+        """The few events that explain the failure, as sentences; empty for some kinds of failure."""
         self._notes: list[str] = []
 
     def test(self, pool: WorkerPool) -> None:
@@ -248,7 +256,7 @@ class _Session:
             _print(line)
 
     def _place_of(self, failure: Failure) -> list[str]:
-        """Return her file and line in the form that editors turn into a link, and the text of that line."""
+        """Return the learner's file and line in the form that editors turn into a link, and the text of that line."""
         if failure.line is None:
             return [] if self._steps else [f"{self._path}:"]
         lines = self._source.split("\n")

@@ -1,4 +1,8 @@
-"""`coreto learn`: lists the path of learning, runs one of its steps, or reads a teacher's own lesson."""
+"""`coreto learn`: lists the learning path, runs one of its steps, or checks a teacher's own lesson file.
+
+A *step* is the tour, a lesson, a scenario, a script, a puzzle or an exercise (see `teaching.learning_path`). Most steps
+are run by another command: `coreto learn split-brain` means `coreto scenario run split-brain`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ COMMANDS = {
     "puzzle": ("play",),
     "exercise": ("learn",),
 }
-"""The words between `coreto` and the name of a step."""
+"""For each kind of step, the command that runs it: the words between `coreto` and the step's name."""
 NUMBERED = (
     "tour", "ten-minutes", "first-chat", "failover", "clocks", "partition", "own-client", "blank-disk",
     "clocks-and-a-liar", "coordinator-killed", "duplicate-requests", "first-election", "highest-returns",
@@ -49,9 +53,10 @@ NUMBERED = (
     "request-reply", "publish-subscribe",
     "lamport", "berkeley", "bully-election", "majority-election", "replicated-chat",
 )  # fmt: skip
-"""A release numbered the steps, so a step keeps its number wherever it stands on the path. New names go last."""
+"""The steps by number, from 1: `coreto learn 3` is `first-chat`. An earlier release showed these numbers, so they must
+not change when the path is reordered. Add new names at the end."""
 MANUAL = "ten-minutes"
-"""A page of the manual that has a number too."""
+"""A page of the manual that has a number in `NUMBERED`, but is not on the path."""
 
 
 def run_learn(options: argparse.Namespace) -> int:
@@ -87,7 +92,7 @@ def _command(step: Step) -> tuple[str, ...]:
 
 
 def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
-    """`order` is the place of the step on the path."""
+    """Return a step for --json. `order` is its position on the path, or None for `MANUAL`."""
     kind = step.kind if order else "page"
     return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
 
@@ -123,6 +128,8 @@ def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
 
 
 def _read_file(options: argparse.Namespace) -> int:
+    """Check a teacher's own lesson, and print how Coreto has understood it. This also handles a mistyped name of a
+    step."""
     wanted = options.step
     file = Path(with_home(wanted))
     if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
@@ -146,7 +153,8 @@ def _read_file(options: argparse.Namespace) -> int:
 
 
 def _check_against_cluster(plan: Plan, folder: Path) -> None:
-    """Raise `CommandError` if the running cluster, or else the usual one, would refuse a line."""
+    """Raise `CommandError` if a command or a check of the lesson does not fit the running cluster. If none runs, assume
+    the default cluster of `coreto up`."""
     try:
         control = ControlClient(DataFolder(folder).control)
         control.info()  # fails soon if a cluster has only left its file behind
@@ -174,6 +182,7 @@ def _understood_card(card: Card) -> Iterator[str]:
 
 
 def _understood(plan: Plan) -> Iterator[str]:
+    """Yield the parsed lesson as text, so that its author can see how each part was read."""
     lesson = plan.lesson
     yield from filter(None, (lesson.title, lesson.goal))
     for number, card in enumerate(lesson.cards, 1):

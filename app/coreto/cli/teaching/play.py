@@ -1,4 +1,10 @@
-"""`coreto play`: protocol scripts at the terminal, one step at a time."""
+"""`coreto play`: plays a protocol script at the terminal, one step at a time.
+
+A script is a fixed sequence of deliveries, timeouts and crashes among simulated servers (docs/design/scripts.md). Its
+comments, the *story*, explain each step. It can name a safety *rule*, which the user switches off with `without` to see
+what goes wrong. In this file, as in `simulator.script_player`, a *lesson* is such a parsed script, and a `Game` is one
+play of it.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +65,7 @@ HELP = (
 def run_play(options: argparse.Namespace) -> int:
     """List the lessons, or play one until the user leaves."""
     if options.steered:
+        # The page has started this process, and plays the scripts through its pipes.
         serve(sys.stdin.buffer, sys.stdout.buffer)
         return DONE
     language = choose_language(options.lang, os.environ)
@@ -140,7 +147,8 @@ class _Player:
             "help": self._help,
         }
         self.status = DONE
-        """Whether the script was played to its end as written, as an exit status."""
+        """The exit status for --to-the-end: `FAILED` after a violation, and `USAGE` after a wrong line in the
+        script."""
 
     def play(self, *, to_the_end: bool) -> None:
         self._write([self._lesson.title.in_language(self._language)], BOLD)
@@ -206,6 +214,7 @@ class _Player:
         try:
             self.status = FAILED if self._game.next().broken else DONE
         except PlayError as error:
+            # An error without a line number is about what the user typed, and not about the script.
             if not error.line:
                 raise
             self.status = USAGE

@@ -1,4 +1,8 @@
-"""`coreto scenario`: lists the scenarios, runs one and prints the verdict, or checks a scenario file for errors."""
+"""`coreto scenario`: lists the scenarios, runs one and prints the verdict, or checks a scenario file for errors.
+
+`teaching.scenarios` does the work. Its steps are prompt commands, which `PromptRunner` executes for it. `coreto tour`
+and `coreto selftest` use that class and the report's text too.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,6 @@ from coreto.teaching.scenarios.run import RunOptions, draw, run_scenario
 from coreto.texts import N_, _, choose_language
 from coreto.views.picture.event_selection import NothingToShowError
 
-"""Maximum columns of an explanation."""
 STATUSES = {"valid": DONE, "invalid": FAILED, "unknown": UNKNOWN}
 VERDICTS = {
     "valid": N_("valid: everything happened as the scenario expects"),
@@ -85,6 +88,7 @@ def run_run(options: argparse.Namespace) -> int:
     except ScenarioError as error:
         return _report_errors(error, as_json=options.json)
     if options.steered:
+        # The page has started this process.
         return run_for_page(lambda recorder, sink: _run(scenario, options, sink))
     file = _picture_file(options)
     with tempfile.TemporaryDirectory(prefix="coreto-picture-") as folder:
@@ -294,6 +298,7 @@ class PromptRunner:
 
 
 def _roles_in(request: ControlRequest | None) -> set[str]:
+    """Return the names of the programs that a fault or a command is aimed at."""
     if isinstance(request, Inject):
         return {role for fault in request.faults for role in (fault.source, fault.target)}
     name = getattr(request, "name", "")

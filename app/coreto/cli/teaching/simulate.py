@@ -1,6 +1,8 @@
-"""`coreto simulate`: simulates a cluster with many seeds, and reports violations and statistics.
+"""`coreto simulate`: runs Coreto's own servers in the simulator, and reports violations of invariants and statistics.
 
-With a file, it tests an exercise instead: see `exercises`. With a folder or several files: see `class_table`.
+Each *seed* gives one reproducible run with random faults, and a `Campaign` is a range of seeds. With a file, the
+command tests a learner's exercise instead (see `exercises`); with a folder or several files, a whole class (see
+`class_table`).
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ def run_simulate(options: argparse.Namespace) -> int:
 def _run_exercise(options: argparse.Namespace) -> int:
     from coreto.cli.teaching.exercises import run_exercise
 
-    # They may come from coreto.toml, so they are no error.
+    # These flags do not apply to an exercise. They get only a warning, because they may come from coreto.toml.
     is_given = {
         "--servers": options.servers != SERVERS.settings["default"],
         "--replay": options.replay is not None,
@@ -73,10 +75,12 @@ def _run_exercise(options: argparse.Namespace) -> int:
 
 
 def _is_class(options: argparse.Namespace) -> bool:
+    """Whether the arguments name the files of a class, and not the single file of one learner."""
     if len(options.files) > 1 or options.class_csv is not None or options.due_exercise is not None:
         return True
     path = Path(with_home(options.files[0]))
     if path.suffix == ".py" and not path.is_dir():
+        # A pattern such as `*.py`, which the shells of Windows do not expand.
         return "*" in str(path) and not path.exists()
     from coreto.tools.check.classes.archives import archive_ending
 
@@ -103,6 +107,8 @@ def _replay(path: Path, sink: Sink | None, *, as_data: bool) -> int:
 
 
 class _Output:
+    """Runs a campaign, and prints its progress, each violation, and a summary."""
+
     def __init__(self, campaign: Campaign, sink: Sink | None, *, as_data: bool) -> None:
         self._sink = sink
         self._campaign = campaign

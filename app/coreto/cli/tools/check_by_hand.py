@@ -1,7 +1,7 @@
-"""`coreto check client --by-hand`: the user operates the client, and the checker prints the instructions.
+"""`coreto check client --by-hand`: the user operates a student's client, and the checker prints the instructions.
 
-Usually an *operator* types into that client and reads its output. `PersonOperator` has the same methods, but asks a
-person, and records the answers as if the client had printed them.
+Usually the checker drives that client through an *operator*, an object that types into it and reads its output.
+`PersonOperator` has the same methods, but asks a person, and records the answers as if the client had printed them.
 """
 
 from __future__ import annotations
@@ -33,18 +33,19 @@ class PersonOperator:
         self._recorder = recorder
 
     def start(self) -> None:
-        """The user starts the client."""
+        """Do nothing: the user starts the client."""
 
     def stop(self) -> None:
-        """The user stops the client."""
+        """Do nothing: the user stops the client."""
 
     def wait_until_quiet(self) -> None:
-        """The user answers only when the client is ready."""
+        """Do nothing: the user answers only when the client is ready."""
 
     def operate_until(
         self, goal: Goal, text: str, is_reached: Callable[[ProgramRecord], object], seconds: float
     ) -> bool:
-        """Tell the user what to do, and return whether it happened in time. `seconds` is too short for a person."""
+        """Tell the user what to do, and return whether `is_reached` became true in time. The limit is `PERSON_SECONDS`;
+        `seconds` is ignored, because it is too short for a person."""
         instructions = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
@@ -59,7 +60,7 @@ class PersonOperator:
         return _("Your client has sent nothing for {minutes} minutes.", minutes=int(PERSON_SECONDS / 60))
 
     def offers(self, goal: Goal) -> bool:
-        """Whether the user is asked to do this."""
+        """Whether the client is assumed to have this feature, so that the user is asked to try it."""
         return goal in ("join", "direct", "create")
 
     def shows_message(self, action: CheckerAction, seconds: float) -> bool:

@@ -131,6 +131,8 @@ def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) ->
 
 
 def _open_questions(gradebook: Gradebook) -> list[str]:
+    """Return a line about the rules that got no verdict, which the teacher must decide; or no line if there are
+    none."""
     grades = [group.grade(gradebook.outputs.weights) for group in gradebook.groups]
     count = sum(len(grade.open) for grade in grades if grade)
     if not count:
@@ -150,7 +152,9 @@ def _serve_grading_page(gradebook: Gradebook, options: argparse.Namespace) -> No
             open_browser(address)
 
     sys.stdout.flush()
-    signals.stop_interrupting()  # the event loop can lose an exception, as in a destructor
+    # From here on, Ctrl-C only sets the stop request, which the server polls. A `KeyboardInterrupt` could be lost in
+    # the event loop, for example if it is raised inside a destructor.
+    signals.stop_interrupting()
     with suppress(KeyboardInterrupt):
         serve_grading(gradebook, on_ready, say, stop_request.is_requested)
 
@@ -176,6 +180,8 @@ def _check_system(path: Path, options: argparse.Namespace) -> tuple[GroupResults
 
 
 def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults, Path]:
+    """Judge the saved record in `path`, with the user's corrections of what Coreto inferred from the traffic. Return
+    the results, and the folder to which they were written."""
     record = read_record(path / RECORD)
     edition = _edition(options) if options.edition else record.edition.up_to(options.part)
     edition = edition.with_members(_member_count(record.name, options))
@@ -195,7 +201,8 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
 def _judge_and_save(
     record: Record, folder: Path, edition: Edition | None = None, corrections: Corrections = NO_CORRECTIONS
 ) -> SystemReport:
-    """Judge a record, draw its verdicts, and save it with its replay."""
+    """Judge a record, and return the report with a picture for its verdicts. Save the record in `folder`, and beside it
+    the *replay*: a journal of the run, for `coreto open`."""
     try:
         (folder / RECORD).write_bytes(encode_record(record))
         (folder / REPLAY).unlink(missing_ok=True)
@@ -245,7 +252,8 @@ def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
 
 
 def _refuse_unwritable(options: argparse.Namespace) -> None:
-    """Find a mistyped path now, and not after an hour."""
+    """Raise `FormatError` if the folder of an output file does not exist. The files are written only at the end, and
+    the check of a class can take an hour."""
     for name in ("csv", "html", "junit", "gradescope"):
         if (path := getattr(options, name, None)) and not Path(path).parent.is_dir():
             raise FormatError(_("{file} cannot be written: its folder does not exist.", file=path))

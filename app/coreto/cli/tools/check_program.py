@@ -1,7 +1,8 @@
-"""`coreto check`: tests programs that somebody else wrote, and explains the rules.
+"""`coreto check client`, `server`, `reference`, `pairs` and `list`: test single programs that somebody else wrote, and
+explain the rules. `check_class` has the subcommands for whole systems.
 
-This module has the subcommands for single programs. It turns the flags into a `CheckJob`, and prints the report, which
-has a *verdict* for each rule.
+This module turns the flags into a `CheckJob`, and prints the report, which has a *verdict* for each rule. The check
+itself runs in a second process, `coreto check … --prepared`, which `run_enclosed` starts and isolates if it can.
 """
 
 from __future__ import annotations
@@ -150,6 +151,8 @@ def _job(options: argparse.Namespace) -> CheckJob:
             raise SubmissionError(_("There is no rule {rule}: see `coreto check list`.", rule=rule))
     folder = Path.cwd()
     submission = read_submission(folder)
+    # A `submission` is the folder's check.toml, and its `part` describes the client, the server or the reference. A
+    # `Recipe` says how to start that program.
     part = submission.part(options.action) if submission else None
     recipe = part.recipe(folder) if part else Recipe((), str(folder))
     if options.words:
@@ -166,6 +169,7 @@ def _job(options: argparse.Namespace) -> CheckJob:
 
 
 def _run_check(job: CheckJob, options: argparse.Namespace) -> CheckReport:
+    """Run the check. The report also gets the command line that repeats it."""
     command = " ".join(["coreto check", job.kind, *map(_quoted, _flags_to_repeat(options))])
     if getattr(options, "by_hand", False):
         from coreto.cli.tools.check_by_hand import check_by_hand
@@ -192,7 +196,7 @@ def _flags_to_repeat(options: argparse.Namespace) -> Iterator[str]:
 
 
 def _quoted(word: str) -> str:
-    """Quote a word for a shell, but leave placeholders readable."""
+    """Quote a word for a shell. A placeholder in braces, which the checker fills in, stays unquoted."""
     return word if word.startswith("{") and word.endswith("}") else shlex.quote(word)
 
 

@@ -1,7 +1,8 @@
-"""`coreto tap`: says who is who in a capture of any ZeroMQ system, and what stands out.
+"""`coreto tap FILE`: reads a packet capture of any ZeroMQ system, and reports the role of each program and likely bugs.
 
 `.proto` files let it decode Protocol Buffers, and `check.toml` corrects its guesses. If the argument is a Docker
-Compose project, `tap_project` runs it instead.
+Compose project, `tap_project` runs it instead. `coreto diagram`, `plot`, `export` and `open` read captures through
+`journal_of`.
 """
 
 from __future__ import annotations
@@ -29,9 +30,11 @@ from coreto.tools.capture.tap import Tap
 
 EVENTS_MAX = 200_000
 EVENTS_BYTES_MAX = 64 << 20
-"""How much of a capture a picture or a page gets; each message is two events."""
+"""A picture or a page gets only the latest events of a capture, up to this number and size. Each message is two
+events."""
 GARBAGE_OBJECTS = 50_000
-"""Messages make few cycles, so looking for them as often as usual only costs time."""
+"""The garbage collector's threshold while a capture is read. Messages make few reference cycles, so collecting as often
+as usual only costs time."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
 
 
@@ -75,7 +78,8 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
 
 
 def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
-    """Return the journal of captures, and say what of them could not be read."""
+    """Convert captures into the header and the events of a journal. Print a notice about each part that could not be
+    read."""
     recent_events = RecentEvents(EVENTS_MAX, EVENTS_BYTES_MAX)
     summary = read_captures(paths, options, recent_events.record).summary()
     for problem in summary.problems:

@@ -1,4 +1,8 @@
-"""`coreto tap FOLDER`: builds and starts a compose project, and shows it on the page and at a prompt."""
+"""`coreto tap FOLDER`: builds and starts a compose project, and shows it on the page and at a prompt.
+
+A `ProjectRun` runs the containers and captures their traffic, and the `Tap` decodes it into events. Each event goes to
+the prompt, the page, the journal and a `Spool`: a temporary file from which the user can save the run later.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ from coreto.tools.compose.run import ProjectRun
 
 PAGE_ENDINGS = (".html", ".htm")
 SPARE_SECONDS = 60.0
-"""The run's own time limit is this much beyond `--seconds`."""
+"""With `--seconds`, the containers' time limit is this many seconds longer, so that it does not end the run first."""
 
 
 def run(options: argparse.Namespace) -> int:
@@ -45,7 +49,7 @@ def run(options: argparse.Namespace) -> int:
             try:
                 return _run(options, stack)
             finally:
-                stop_interrupting()
+                stop_interrupting()  # Ctrl-C must not interrupt the removal of the containers
     except BuildError as error:
         if options.json:
             error_text = "\n".join([str(error), *error.lines])
@@ -104,7 +108,8 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
 
 
 def _compose_file(folder: Path, file: str | None) -> Path:
-    """`--file` may be written from the current folder, as a shell completes it, or from the project's."""
+    """Return the project's compose file. `--file` may be relative to the current folder, as a shell completes it, or to
+    the project's folder."""
     if not file:
         compose_file, note = find_compose_file(folder.resolve())
         if note:

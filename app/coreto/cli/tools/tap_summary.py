@@ -1,7 +1,8 @@
 """Prints what the tap found in a capture or in a running project.
 
-The summary has four parts: the hosts, what was inferred (format, Lamport field, coordinator), the findings (each with a
-`cure`), and the *coverage* (what could be examined). A guess is marked with ≈, unless the user has `corrected` it.
+The summary has four parts: the hosts; what was inferred (the message format, the field that holds the Lamport clock,
+and the coordinator); the *findings*, which are likely bugs, with advice in `cure`; and the *coverage*, which says what
+could be examined. A guess is marked with ≈, unless the user has corrected it in check.toml.
 """
 
 from __future__ import annotations
@@ -62,6 +63,7 @@ def _lines(summary: Summary) -> Iterator[str]:
 
 
 def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
+    """Return the hosts with the most messages, at most `HOSTS_PER_ROLE_MAX` of each role."""
     by_traffic = sorted(hosts, key=lambda host: -host.sent - host.received)
     busiest_hosts = []
     for role in ROLE_NAMES:
@@ -158,5 +160,5 @@ def _coverage_lines(summary: Summary) -> Iterator[str]:
 
 
 def _relative_time(time: float, summary: Summary) -> str:
-    """Return the time as `--from` and `--to` take it."""
+    """Return the time since the capture began, such as `+2.5s`, which `coreto diagram --from` and `--to` accept."""
     return f"+{max(time - summary.began, 0.0):.1f}s".rjust(8)

@@ -85,6 +85,7 @@ def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Heade
 
 
 def _read(path: Path) -> tuple[Header, Sequence[Event]]:
+    """Read one journal. If it is damaged at some line, warn, and return the events before that line."""
     try:
         header, events = open_journal(path)
     except JournalError as error:
@@ -139,6 +140,7 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
         window = _window(events, options, whole_window(events))
+        # Only the end of the period applies: the page gets every event from the journal's beginning.
         shown_events = between(events, -math.inf, window.until)
         warn_if_truncated(shown_events, say)
         return _write_parts(page_parts(shown_events, Path(options.files[0]).stem), Path(options.output or "-"))
@@ -165,6 +167,7 @@ def _filters(
         _require_among(lanes, sorted({event.lane for event in events} | peers))
     if kinds:
         own_kinds = [kind for category_kinds in CATEGORIES.values() for kind in category_kinds]
+        # Only the messages of a capture have a `pattern`. Their kinds are that system's own words.
         captured_kinds = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
         _require_among(kinds, [*CATEGORIES, *(captured_kinds or own_kinds)])
     about_entries = bool(options.entry or options.channel)

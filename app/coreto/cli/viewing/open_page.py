@@ -1,4 +1,7 @@
-"""`coreto open`: serve the page. A browser is waiting, so each way of serving imports only what it needs."""
+"""`coreto open`: serves the web interface, for a journal or a capture, or for a running cluster.
+
+A browser is waiting, so the start must be quick: each of the two ways imports only what it needs, inside its function.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +33,10 @@ def run_open(options: argparse.Namespace) -> int:
 
 
 def _serve_cluster(folder: Path) -> int:
-    gc.disable()  # imports leave no garbage, and looking for it takes a tenth of their time
-    # This process never speaks TLS. With `ssl`, importing aiohttp reads all of the system's certificates twice.
+    """Serve the page of the cluster that has started this process, and talk to it through standard input and output."""
+    gc.disable()  # the imports leave no garbage, and collections would take a tenth of their time
+    # This entry makes `import ssl` fail. The process never speaks TLS, and with `ssl`, importing aiohttp would read all
+    # of the system's certificates twice.
     sys.modules.setdefault("ssl", None)  # type: ignore[arg-type]
     import aiohttp.web  # noqa: F401
 
@@ -46,19 +51,20 @@ def _serve_cluster(folder: Path) -> int:
 
 
 def _serve_journal(path: Path, options: argparse.Namespace) -> int:
-    """Of a large journal the page first shows the beginning, and then the whole."""
+    """Serve a journal until Ctrl-C. If it is large, serve its beginning at once, and replace that when the rest is
+    read."""
     from coreto.cli.printing import fail, say
     from coreto.journal.file import JournalError, read_beginning
     from coreto.net.own_address import LOOPBACK
     from coreto.page.hosting.journal_page import replace_recording, serve_recording, warn_if_truncated
     from coreto.page.web.open_browser import open_browser
 
-    first_events = read_beginning(path)
+    first_events = read_beginning(path)  # empty unless the journal is large
     try:
         events = first_events or _read(path, options)
     except JournalError as error:
         return fail(str(error))
-    gc.freeze()  # what exists now stays to the end
+    gc.freeze()  # these objects stay in use, so the garbage collector need not scan them
     title = _("Still reading… This is the beginning of {name}", name=path.stem) if first_events else path.stem
     server, address = serve_recording(events, LOOPBACK, 0, title)
     try:
@@ -75,7 +81,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
             gc.freeze()
             replace_recording(server, events, path.stem)
         warn_if_truncated(events, say)
-        while True:  # in slices, so that every system delivers signals
+        while True:  # short sleeps, because some systems deliver Ctrl-C only between them
             time.sleep(1.0)
     except JournalError as error:  # the file has changed meanwhile
         return fail(str(error))
@@ -86,7 +92,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
 
 
 def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
-    """Raise `JournalError` only if nothing can be shown."""
+    """Return the events of a journal or a capture. Raise `JournalError` only if none can be shown; otherwise warn."""
     from coreto.cli.printing import say
     from coreto.cli.tools.tap import journal_of
     from coreto.journal.file import JournalError, open_journal
