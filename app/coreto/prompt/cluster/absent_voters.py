@@ -22,10 +22,15 @@ def absent_voter_text(session: ChatSession, state: ClusterState, name: str) -> s
 
 
 def _start_command(session: ChatSession, name: str) -> str:
+    """Return the shell command that starts this server on its machine.
+
+    The server's last known port shows how it was started. `coreto up` gives its server `s<n>` the n-th server port, and
+    a server that has joined with `coreto server` has a port from another range (`ports.JOINED`).
+    """
     broker = str(session.control.info()["broker"]) if session.control is not None else session.chat.address
     base_port = _port_of(broker) - ports.BROKER
     offset = _port_of(session.watcher.result.memory.addresses.get(name, "")) - base_port
-    if offset not in ports.JOINED and name == f"s{offset - ports.FIRST_SERVER}":  # a former first machine has it
+    if offset not in ports.JOINED and name == f"s{offset - ports.FIRST_SERVER}":  # it ran on a former first machine
         return "coreto up"
     quoted_name = f'"{name}"' if " " in name else name
     return ports.joining_command("server", host_of(broker), base_port, "--name", quoted_name)

@@ -11,7 +11,7 @@ from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
 WAIT_SECONDS = 10.0
-"""Maximum wait for the end of an election or a handover, or for the confirmation of a busy majority."""
+"""Maximum wait for an election or a handover to end, or for busy servers to confirm their coordinator."""
 PAUSE_SECONDS = 0.1
 
 

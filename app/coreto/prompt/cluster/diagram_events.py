@@ -1,4 +1,8 @@
-"""Reads the events for a diagram of the running cluster."""
+"""Reads the events for a diagram of the running cluster from its journal, for /diagram and /learn.
+
+A diagram may also get the state events before its time span. They show who was coordinator, and which faults were
+active, when the span began.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +69,8 @@ def last_events(journal: JournalClient, count: int) -> tuple[list[Event], Window
 def _events_between(journal: JournalClient, since: float, until: float) -> list[Event]:
     """Return the events between two times, oldest first.
 
-    This may need several requests, because a reply contains at most `EVENTS_PER_REPLY_MAX` events.
+    A reply contains only the latest `EVENTS_PER_REPLY_MAX` events, so each further request ends at the oldest event of
+    the previous reply. That event then comes twice, and its id removes the duplicate.
     """
     events_by_id: dict[str, Event] = {}
     for _page in range(PAGES_MAX):

@@ -1,5 +1,8 @@
-"""`/why coordinator` and `/why down`. The first sentence is from a check of the cluster, and only the steps that led
-there are from the journal."""
+"""Answers `/why coordinator` and `/why down ROLE`, with a title and the events that led to the present state.
+
+The first sentence of the title states the present, and comes from a new check of the cluster. The journal cannot give
+it: a machine that loses power records no event. The past comes from the journal (`views.why`).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Describes whether the cluster works, for /status, `coreto status` and the page."""
+"""Describes whether the cluster works, for /status, `coreto status` and the page.
+
+The same `ClusterView` is put into words in two ways:
+
+- The *verdict* is for people, who also see each server's state in a table or a picture, so it does not repeat that. It
+  has a line and a margin (see `summary`), and then *details*: each cause with its advice.
+- The *problems* are for scripts. This list names everything that is wrong, and is empty if nothing is.
+
+`Health` holds both, and the rows of the table.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +36,7 @@ class ServerHealth(msgspec.Struct, frozen=True):
     name: str
     state: VoterState
     part: str
-    """Its role: `coordinator`, `voter` or `learner`."""
+    """Its role: `coordinator`, `voter` or `learner`. The name `part` is a released JSON key."""
     behind: int | None = None
     """Log entries that the server's disk lacks, or None if that is unknown."""
     silent: float | None = None
@@ -72,6 +81,7 @@ def check_health(session: ChatSession) -> Health:
 
 
 def _fuller_copy_advice(session: ChatSession, cluster: str) -> str:
+    """Say how to restore a data folder that was set aside, if one has more of the log than the running servers."""
     from coreto.launcher.offline.set_aside import fuller_copy_advice  # it loads the stores, which are rarely needed
 
     data = session.control.info().get("data") if session.control is not None else None
@@ -120,12 +130,12 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
 
 
 def _reported_voters(view: ClusterView) -> tuple[str, ...]:
-    """While no server answers, the worst problem says it all."""
+    """Return the voters whose problems are listed: none while no server answers, because `view.problem` says that."""
     return () if view.is_unreachable else tuple(view.state.voters)
 
 
 def _cause_of(view: ClusterView) -> str:
-    """Return as much of the worst problem as the verdict's line and margin leave unsaid."""
+    """Return a sentence about the worst problem, or an empty string if the line and the margin already state it."""
     state = view.state
     if state.writes == "slow":
         return _("Messages may time out while they wait for {names}.", names=", ".join(state.slow_disks))
@@ -218,7 +228,8 @@ def _state_of(name: str, voter: Voter) -> str:
 
 def _trouble_of(name: str, cluster: ClusterState) -> str:
     """Describe a program's problem, if there is more to say than its state."""
-    if name in cluster.lost_disks and name in cluster.stops:  # its own advice is to wipe it, which is wrong here
+    # Such a server's stop message advises wiping its disk. That is wrong while no majority has the data to copy back.
+    if name in cluster.lost_disks and name in cluster.stops:
         return ""
     voter = cluster.voters.get(name)
     if (stop := stop_text(cluster, name)) or voter is None:

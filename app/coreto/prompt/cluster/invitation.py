@@ -1,4 +1,8 @@
-"""The answers of /invite: how phones, terminals, screens, servers and another first machine join a cluster."""
+"""The answers of /invite: how phones, terminals, screens, servers and another first machine join a cluster.
+
+By default, only its own machine reaches a cluster. An invitation for a terminal or a server opens the cluster's ports
+to the network (`control.open`). One for phones or a screen shares only the web interface (`ShowPage`).
+"""
 
 from __future__ import annotations
 
@@ -17,8 +21,12 @@ from coreto.texts import _
 
 
 def invite(control: ControlClient, guest: str, host: str) -> Facts:
-    """Open the cluster as far as this invitation needs. `host`: the address to show, if the teacher has chosen one."""
-    former_access = control.open()
+    """Open the cluster as far as this invitation needs, and return what the guest must type or open.
+
+    `guest` is `chat`, `terminal`, `screen`, `server` or `teacher`. `host`: the address to show, if the teacher has
+    chosen one.
+    """
+    former_access = control.open()  # without arguments, this only reports
     if former_access.successor:
         raise ChatError(
             _("{host} has replaced this machine: type /invite there.", host=host_of(former_access.successor["broker"]))

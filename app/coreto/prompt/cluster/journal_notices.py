@@ -1,4 +1,8 @@
-"""What has happened in the cluster, according to its journal. A session of one command has noticed nothing itself."""
+"""Makes the list of /log from the cluster's journal, for `coreto exec`.
+
+A prompt lists the notices that it has collected while it was open (`notices`). `coreto exec` runs one command, so it
+has collected none.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +28,11 @@ def notices_from_journal(journal: JournalClient, count: int) -> list[ClusterNoti
         changes = [event for event in page if _is_change(event)] + changes
         if len(page) < EVENTS_PER_REPLY_MAX or len(changes) >= count:
             break
-        until = math.nextafter(page[0].time, -math.inf)
+        until = math.nextafter(page[0].time, -math.inf)  # the next page ends just before this one's oldest event
     return [ClusterNotice(event.time, describe_event(event)) for event in changes[-count:]]
 
 
 def _is_change(event: Event) -> bool:
     if isinstance(event, ev.FaultChanged):
-        return event.fault not in ("kill", "restart")  # the role's end or start is an event too
+        return event.fault not in ("kill", "restart")  # `RoleEnded` and `RoleStarted` already report these
     return isinstance(event, ev.RoleEnded | ev.RoleStarted | ev.Halted | ev.MembersChanged | ev.Announced)

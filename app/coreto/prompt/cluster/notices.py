@@ -44,7 +44,8 @@ class Notices:
         self._last_coordinator: tuple[str, int | None] = ("", None)
         """The latest coordinator that was seen, and the number of its epoch."""
         self._cut_names: dict[str, set[str]] = {}
-        """For the proxy and the reference: the voters whose cut from it was reported, and its end not yet."""
+        """For the proxy and for the reference: the voters that a notice has reported as cut off from that role, until
+        another notice reports the repair."""
         self._before_problem: ClusterView | None = None
         """The last view before the current problem."""
         self._known_voters: dict[str, VoterState] = {}
@@ -52,6 +53,7 @@ class Notices:
         self._is_closed: bool | None = None
         """Whether the class is closed, as far as the user knows."""
         self._expected_closed: bool | None = None
+        """The state of the class that the user is setting at this prompt, until a check finds it."""
 
     def expect_class(self, *, is_closed: bool) -> None:
         """Give no notice of this state of the class, which the user is about to set."""
@@ -95,6 +97,7 @@ class Notices:
             )
         self._compare_class(new_view)
         self._compare_links(old_view, new_view)
+        # The coordinator and the voters are compared with the last view before the current problem, if there is one.
         baseline = self._before_problem or old_view
         self._known_voters |= {name: state for name, state in baseline.voters.items() if state != "unknown"}
         if old_view.coordinator:
@@ -106,7 +109,8 @@ class Notices:
         self._before_problem = None
         has_checked_before = baseline.epoch is not None or former_epoch is not None
         is_other_term = (new_view.coordinator, new_view.epoch) != self._last_coordinator
-        if has_checked_before and new_view.coordinator and is_other_term:  # no command reports this
+        # This notice is shown even with `is_reported`: the reply to a command such as /kill names no new coordinator.
+        if has_checked_before and new_view.coordinator and is_other_term:
             template = N_("{coordinator} is the coordinator now, in epoch {epoch}.")
             epoch = epoch_name(new_view.epoch, new_view.coordinator if new_view.voters else "")
             self.add(_(template, coordinator=new_view.coordinator, epoch=epoch))
@@ -146,8 +150,12 @@ class Notices:
             self._cut_names.clear()
 
     def _compare_problem(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
-        """Report a problem when a second check in a row finds one. Report another problem only if two checks agree on
-        it: right after a repair, the servers may describe a problem that is about to end differently."""
+        """Add a notice when a problem begins, changes or ends.
+
+        A new problem is reported only if the previous check also found some problem, so a short one gives no notice. A
+        reported problem is replaced only if two checks in a row find the same new one: right after a repair, the
+        servers may briefly describe the ending problem in other words. With `is_reported`, one check is enough.
+        """
         if is_reported:
             is_confirmed = new_view.problem != old_view.problem
         elif self._problem:

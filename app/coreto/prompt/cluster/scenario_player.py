@@ -1,4 +1,9 @@
-"""Plays a built-in scenario (`coreto.teaching.scenarios`) at the prompt, step by step, on the user's own cluster."""
+"""Plays a built-in scenario (`coreto.teaching.scenarios`) at the prompt, step by step, on the user's own cluster.
+
+Each /learn shows the next *part*: the introduction, each step with its commands, the questions, and the answers. A last
+/learn writes a web page about the run. In this file, a *lesson* is such a scenario, and not a lesson of the web
+interface.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +51,7 @@ class _AcceptEveryCommand:
 
 
 NUMBERED_FIRST = ("coordinator-killed", "no-majority", "clocks-and-a-liar")
-"""The scenarios that have the numbers 1 to 3, which a release showed."""
+"""The scenarios that `/learn 1` to `/learn 3` start. A release showed these numbers, so they must not change."""
 
 
 def lessons() -> dict[str, Scenario]:
@@ -68,6 +73,8 @@ class ScenarioPlayer:
         self._scenario = scenarios[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}
+        """The server for each placeholder in the commands. It is chosen at the first step and then kept, so that a
+        later step restarts the server that an earlier one killed. Only `coordinator` is looked up at each step."""
         self._started_at = time.time()
         self._executed_commands: list[str] = []
         self._parts = self._generate_parts()
@@ -114,7 +121,7 @@ class ScenarioPlayer:
             events, window = events_around(journal, "coordinator")
         except ChatError:
             events, window = last_events(journal, LAST_EVENTS)
-        if window.until < self._started_at:
+        if window.until < self._started_at:  # the latest election was before this lesson
             events, window = last_events(journal, LAST_EVENTS)
         report = LabReport(
             name,

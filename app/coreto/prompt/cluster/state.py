@@ -1,6 +1,8 @@
 """Puts the measured state of the cluster (`core.health`) into words. It decides nothing about the cluster.
 
-The supervisor's report (`FaultsInForce`) only tells which advice this prompt can follow.
+`view_of` returns a `ClusterView`: the state together with its sentences. `core.health.state` explains the values of
+`service` and `writes`. The supervisor's report (`FaultsInForce`) only selects the advice: for example, a prompt without
+a supervisor cannot use /restart.
 """
 
 from __future__ import annotations
@@ -177,7 +179,8 @@ def state_details(states: Mapping[str, VoterState]) -> str:
 
 
 def cut_links(state: ClusterState) -> dict[str, tuple[str, ...]]:
-    """Return the voters that are cut off from each role. Without a majority, these cuts matter to nobody."""
+    """Return the voters that are cut off from each role. Return none unless the servers work: until then, the
+    outage is the problem to report."""
     cuts = {"proxy": state.cut_from_proxy, "reference": state.cut_from_reference}
     return {role: names for role, names in cuts.items() if names and state.service == "working"}
 
@@ -226,6 +229,7 @@ def _describe_roles(state: ClusterState) -> Iterator[str]:
 
 
 def describe_announcement(state: ClusterState, *, has_supervisor: bool) -> str:
+    """Warn if a server other than the elected one was announced as coordinator, as /announce can do."""
     if not state.false_announcement:
         return ""
     conflict = _(SENTENCES["announced_other"], announced=state.false_announcement, coordinator=state.coordinator)

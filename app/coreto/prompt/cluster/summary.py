@@ -1,4 +1,8 @@
-"""Says in one line whether the chat works, and by what margin. `/status` and the page begin with this."""
+"""Says in one line whether the chat works, and by what margin. `/status` and the page begin with this.
+
+The *line* is a sentence such as "The chat works: 2 of 3 servers are a majority." The *margin* follows it: "One more
+failure stops it." `core.health.state` explains the fields from which both are chosen.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,8 @@ def summary_of(state: ClusterState) -> str:
 
 
 def line_of(state: ClusterState) -> str:
-    """Return one sentence that fits the page's header. `texts/summary.js` repeats those that a recording needs."""
+    """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
+    that no check describes, as in a recording."""
     match state.writes:
         case "stored":
             return _describe_majority(state)

@@ -1,9 +1,16 @@
 """Tables of servers, members and clocks.
 
 The rows come from three sources: the *listed* servers, which the reference knows to be alive; a *survey*, which has
-each server's reply to `status` (its *report*); and the prompt's `ClusterView`. The column `part` is a server's role,
-`last` the last index of its log, and `lag` how many entries of the longest log it has not applied. The role `foreign`
-is a listed server that is no member, such as one that students wrote.
+each server's reply to `status` (its *report*); and the prompt's `ClusterView`.
+
+Some names here were released, and so cannot change:
+
+- `servers_table` makes the table of /servers: the state, role and address of each server.
+- `server_table` makes the table of /top, which also has several servers: their logs, commit rates and clocks.
+- The key `part` is a server's role in the cluster (`ROLE_LABELS`); people see the heading "role". The role `foreign` is
+  a listed server that is no member, such as one that students wrote.
+- The key `last` is the last index of a server's log, and `lag` is how many entries of the longest log it has not
+  applied.
 """
 
 from __future__ import annotations
@@ -76,6 +83,8 @@ SERVER_HEADINGS = {
 _DETAIL_COLUMNS = ("part", "epoch", "last", "lag")
 """The columns of /servers that come from the servers themselves."""
 
+# `offset` and `round_trip` are measured from this machine. The keys from `cluster_offset` to `age` are what the server
+# reports of the latest clock synchronization.
 CLOCK_HEADINGS = {
     "name": N_("name"),
     "rank": N_("rank"),
@@ -130,6 +139,8 @@ def servers_table(
         Column("coordinator", _("coordinator"), is_shown=not any(row.get("part") for row in details.values())),
     )
     silent_names = {report.name for report in reports if report.error}
+    # A silent server that is no member counts as `unresponsive` only if another server has answered. If none has, this
+    # prompt may be unable to reach the servers' own ports, and the reference's word that the server is alive counts.
     has_open_ports = any(not report.error for report in reports)
     member_states = {**view.state.learners, **view.voters}
     states: dict[str, VoterState] = {
@@ -145,7 +156,7 @@ def servers_table(
         address = read_address(listing) or None
         rows.append((name, state, listing.get("rank"), *detail_cells, address, is_coordinator))
     alive_count = sum(state in RUNNING_STATES for state in states.values())
-    # Like the status line, the title counts a server that is cut off, and it does not pass over an unknown one.
+    # As in the status line, a server that is cut off counts as alive. The title names it, and any of unknown state.
     doubtful = {name: state for name, state in states.items() if state in ("cut_off", "unknown")}
     title = _("Servers: {alive} of {total} alive", alive=alive_count, total=len(rows)) + state_details(doubtful)
     problems = [
@@ -155,7 +166,7 @@ def servers_table(
 
 
 def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
-    """Return the rows of `server_rows` as a table."""
+    """Return the table of /top, from the rows of `server_rows`; omit empty columns."""
     keys = [key for key in SERVER_HEADINGS if key == "name" or any(row.get(key) not in (None, "") for row in rows)]
     columns = tuple(Column(key, _(SERVER_HEADINGS[key])) for key in keys)
     title = _("Servers: {count} (behind: log entries; /s: log entries per second; clock: ms)", count=len(rows))
@@ -173,6 +184,7 @@ def server_rows(
     """
     earlier_reports = {report.name: report for report in earlier_survey}
     newest_index = max((_status_number(report, "last") for report in survey), default=0)
+    # If the coordinator has not answered the survey, use its last index from the latest check.
     if not any(report.name == view.coordinator and not report.error for report in survey):
         newest_index = max(newest_index, view.state.last or 0)
     measured = dict.fromkeys(view.state.learners, "learner") | dict.fromkeys(view.voters, "voter")
@@ -193,6 +205,7 @@ def server_rows(
 
 
 def _absence_reason(state: VoterState) -> str:
+    """Say why a member is missing from a survey, which asks only the servers that the reference lists."""
     return _(ABSENT) if state in ("alive", "unknown") else _(STATE_LABELS[state])
 
 
@@ -325,7 +338,8 @@ def _with_risk(message: str, members: Members) -> str:
 def _member_rows(members: Members) -> Iterator[dict[str, str | int | None]]:
     listed_by_name = {server.name: server for server in members.listed}
     voters = {name: "coordinator" if name == members.coordinator else "voter" for name in members.voters}
-    learners = dict.fromkeys(members.learners, "learner")  # a new replica may have the name of a voter
+    # A server that has come back with another data folder is a learner, while its name is still among the voters.
+    learners = dict.fromkeys(members.learners, "learner")
     external = {name: "foreign" for name in listed_by_name if name not in members.names}
     for name, role in (voters | learners | external).items():
         server = listed_by_name.get(name)

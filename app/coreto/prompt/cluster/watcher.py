@@ -1,7 +1,10 @@
 """Keeps the latest state of the cluster for one prompt, or for the page.
 
+The *regular* check is the periodic one. The *report* is the supervisor's list of its roles and the active faults.
+
 The regular check and a typed command may run at the same time, and a slow check may end after a later one. So each
-check and each request to the supervisor takes a *position* as it begins, and the earlier never replaces the later.
+check and each request for a report takes a *position*, the next number of a counter, as it begins. A result never
+replaces one with a higher position.
 """
 
 from __future__ import annotations
@@ -29,7 +32,8 @@ from coreto.prompt.interfaces import ChatConnection
 from coreto.texts import _
 
 REPORT_AGE_MAX = 0.1
-"""After a check that took longer than this many seconds, the supervisor is asked again."""
+"""After a check that took longer than this many seconds, the supervisor is asked again: a role may have been killed or
+restarted meanwhile."""
 
 
 class ClusterWatcher:
@@ -55,10 +59,15 @@ class ClusterWatcher:
         """The threads in which a command is checking."""
 
     def check(self, control: ControlClient | None, *, is_regular: bool = False, is_reported: bool = False) -> None:
-        """Ask the cluster now. Raise only `GivenUpError`."""
+        """Ask the cluster now, and update `view`. Raise only `GivenUpError`; any other failure is stored in `error`.
+
+        `is_reported` is passed on to `on_change`.
+        """
         self._checks_regularly |= is_regular
         if is_regular and self._typed_checks:
-            return  # a regular check reuses the last probe of the proxy, and must not replace a command's fresh one
+            # A command is checking, and probes the proxy anew. A regular check reuses the last probe, so its result
+            # could replace the command's with an older one.
+            return
         thread = threading.get_ident()
         if not is_regular:
             self._typed_checks.add(thread)
@@ -97,7 +106,8 @@ class ClusterWatcher:
                 self._update(is_reported=is_reported)
 
     def state_with(self, faults: FaultsInForce) -> ClusterState:
-        """Return what follows from the latest check and a newer report, which a prompt on another machine can get."""
+        """Return the state that follows from the latest check and this report, without changing `view`. A prompt on
+        another machine has no `control`, but can get a report through its connection to the journal."""
         return assess(self.result.observations, processes_of(faults, next(self._positions)))
 
     def require_answer(self) -> None:
@@ -126,7 +136,7 @@ class ClusterWatcher:
     def _update(self, *, is_reported: bool) -> None:
         former_view = self.view
         state = assess(self.result.observations, self._processes())
-        if state.service == "silent":  # it is still the same cluster
+        if state.service == "silent":  # no server reports the cluster's id and epoch, so keep the last known ones
             state = msgspec.structs.replace(state, cluster=former_view.cluster, epoch=former_view.epoch)
         silence = self._explain_silence()
         self.view = view_of(state, self.faults, self.result.offset, silence, keeps_trying=self._checks_regularly)
@@ -138,7 +148,8 @@ class ClusterWatcher:
                 "the cluster has stopped in the terminal where it was running: type /up to start it again here, with "
                 "the same data"
             )
-        if isinstance(self.error, RefusedError) and self.error.code == "no_coordinator":  # its sentence is for writes
+        # The text of this refusal is about a write, which a check is not.
+        if isinstance(self.error, RefusedError) and self.error.code == "no_coordinator":
             return _("The broker answers, but it gets no answer from a server.")
         return str(self.error or "")
 
