@@ -102,10 +102,13 @@ def write_lines(stream: TextIO, lines: Iterable[str], *, before: str = "", after
 
 
 def _ascii_if_json(line: str) -> str:
-    """Give a line of JSON its own escapes. It has none like `backslashreplace`, and its readers expect UTF-8."""
+    """If a line is JSON, rewrite it in ASCII with JSON's own escapes, for a stream that is not UTF-8.
+
+    Programs read JSON as UTF-8, and some of the escapes that `backslashreplace` writes are not valid in JSON.
+    """
     if line.isascii() or not line.startswith(("{", "[")):
         return line
-    import json  # few outputs are not UTF-8
+    import json  # imported here, because nearly all streams are UTF-8
 
     try:
         return json.dumps(json.loads(line))
@@ -146,6 +149,7 @@ def _escape(code: int) -> str:
 
 
 def _columns(character: str) -> int:
+    """Return 0 for a combining mark or the joiner, 2 for a wide character such as an emoji, and 1 for any other."""
     if unicodedata.category(character) in {"Mn", "Me"} or character == _JOINER:
         return 0
     return 2 if unicodedata.east_asian_width(character) in {"W", "F"} else 1

@@ -80,6 +80,7 @@ def error_data(error: Exception, status: int) -> dict[str, Any]:
 
 
 def as_json(data: dict[str, Any]) -> str:
-    """Return data as one line of JSON. Lone surrogates become escapes."""
+    """Return data as one line of JSON. Accents stay as they are, unless the line has an unprintable character, such
+    as a lone surrogate, which UTF-8 cannot encode. Then all characters outside ASCII become escapes."""
     line = json.dumps(data, ensure_ascii=False)
     return line if line.isprintable() else json.dumps(data)

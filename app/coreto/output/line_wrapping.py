@@ -25,13 +25,15 @@ INDENT = "    "
 COLUMNS_MIN = 20
 """Minimum width for wrapping lines, in columns."""
 PIPED_COLUMNS = 78
-"""Width of a story's paragraphs in a pipe or a file, which has no width of its own."""
+"""Width at which paragraphs are wrapped in a pipe or a file, which has no width of its own."""
 LAST_COLUMN_MIN = 30
 """Minimum width into which `fit_line` wraps the last column of a row."""
 COLUMN_INDENT = "      "
 """Begins a last column that has no room beside the others."""
 
-# Our sentences may quote a user. So that no quoted "command" can forge a message, none has the signs of one.
+# A command in one of our sentences, which is kept on one line. The terminal folds a line that is too long, without our
+# continuation mark. Our sentences may quote a user, who could use that to start a row with a forged chat message. So a
+# text with the signs of a message (<, → or ✓) never counts as a command. An example stands above each alternative.
 _COMMAND = (
     # `coreto up`
     r"(?<![^ ])\(?`[^`<→✓]+`[^ ]*"
@@ -44,7 +46,9 @@ _WORDS = re.compile(r"[^ ]+ *| +")
 _WORDS_AND_COMMANDS = re.compile(rf"(?P<command>{_COMMAND}) *|{_WORDS.pattern}")
 _LINK_OR_PATH = re.compile(r"\S*(?:/|[A-Za-z]:\\)\S*")
 _ROW_START = re.compile(r".*\S  +(?=\S)")
+"""All of a row before its last column. Two or more spaces separate columns."""
 _ITEM_START = re.compile(r" *(?:(?:[^\w`/ ]|\d+[.)]) )?")
+"""The indentation of a line, and the bullet or number of a list item, if it has one."""
 
 
 def wrap_text(text: str, max_width: int, indent: str = "") -> Iterator[str]:

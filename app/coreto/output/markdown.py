@@ -1,4 +1,4 @@
-"""Converts pages from Markdown to plain text.
+"""Converts pages of the manual from Markdown to plain text, for reading in a terminal.
 
 Only the Markdown of Coreto's own manual is understood. `_BLOCK` splits a page into blocks, and the name of the group
 that matched is the kind of the block (`typed` is a fenced code block). Links and emphasis are reduced to their text.

@@ -1,6 +1,7 @@
 """Converts results into lines, and makes the control characters in them visible.
 
-A line is a sequence of fragments, each with the name of a style (see `styles`).
+A line is a sequence of fragments, each with the name of a style (see `styles`). The `paint` functions return such
+lines, and the `render` functions return plain strings.
 
 A message consists of stamps (time and Lamport value), marks, the speaker and the text:
 
@@ -76,7 +77,7 @@ def fits_screen(result: Result, *, spare_rows: int = 0) -> bool:
 
 
 def _plain_within(lines: Iterable[Line], columns: int) -> list[str]:
-    """The space after a word in the last column would begin an empty row."""
+    """Like `plain`, but remove trailing spaces if there is a width: on a full line, one would wrap to an empty row."""
     return [line.rstrip(" ") if columns else line for line in plain(lines)]
 
 
@@ -207,7 +208,7 @@ def _marks(message: ChatMessage) -> Line:
     """Return the labels before a message, such as ✓ or [direct]."""
     marks: Line = []
     if message.by_teacher:
-        # It is first, and has a space in it: so neither a user's name nor a channel's can stand in its place.
+        # Nobody can imitate this mark: a user's name never comes first, and a channel's name, which may, has no space.
         marks.append(("teacher", _("[the teacher]")))
     if message.is_own:
         marks.append(("stored", STORED))
@@ -223,8 +224,8 @@ def _marks(message: ChatMessage) -> Line:
 
 
 def _speaker(message: ChatMessage, open_conversation: str, *, is_for_terminal: bool) -> Line:
-    """Return `geral <ana> `, whose first fragment is the channel, or `ana → bia: ` for a direct message. Scripts
-    read that without its colon."""
+    """Return `geral <ana> `, whose first fragment is the channel, or `ana → bia: ` for a direct message. Only a
+    terminal gets that colon: scripts expect the form without it."""
     author = visible(message.user)
     if message.direct:
         colon = ":" if is_for_terminal else ""

@@ -1,4 +1,7 @@
-"""The results of commands. Strings in them may contain control characters (see `render`)."""
+"""The results of commands: each command returns one `Result`, which `render` or `json_data` turns into output.
+
+Strings in a result may be a user's text, with control characters. `render` makes those visible.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class Rows(msgspec.Struct, frozen=True):
     facts: dict[str, object] = {}
     """Named values that only programs get."""
     brief: Rows | None = None
-    """What a person at a terminal sees in place of this table."""
+    """A shorter table that a person at a terminal sees in place of this one (see `for_person`)."""
 
     def without_hidden_columns(self) -> Rows:
         """Return the table without the columns that only programs get."""
@@ -77,6 +80,7 @@ class ChatMessage(msgspec.Struct, frozen=True):
     time: float
     direct: bool = False
     confirmed: bool = True
+    """Whether the servers are known to have stored the message."""
     clock: int = 0
     """Lamport value, or 0 if unknown."""
     is_own: bool = False
@@ -88,7 +92,9 @@ class ChatMessage(msgspec.Struct, frozen=True):
     index: int = 0
     """The index of the message in the servers' log, or 0 if unknown."""
     by_teacher: bool = False
+    """Whether it was written under the teacher's protected name."""
     private: bool = False
+    """Whether it is a direct message to a protected name."""
 
 
 class Drawing(msgspec.Struct, frozen=True):

@@ -23,6 +23,7 @@ def table_csv(rows: Iterable[Sequence[str | float | None]], *, excel: bool = Fal
     def cell(value: str | float | None) -> str:
         if isinstance(value, str):
             printable_text = printable(value, len(value))
+            # An apostrophe in front keeps a spreadsheet from running a user's text as a formula.
             return f"'{printable_text}" if _FORMULA.match(printable_text) else printable_text
         if value is None:
             return ""

@@ -76,7 +76,8 @@ def _sentence(row: list[str], heading: list[str]) -> str:
 
 
 def _spoken_label(label: str, values: list[str]) -> str:
-    """A column of phrases needs no heading, also where one of them is short."""
+    """Return the heading that a screen reader says before each value of a column. A long heading is left out if most
+    of the values are phrases, which need none."""
     return "" if 2 * sum(map(_is_phrase, values)) > len(values) and len(label.split()) >= PHRASE_WORDS_MIN else label
 
 
