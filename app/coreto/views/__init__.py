@@ -1,1 +1,5 @@
-"""Functions of a journal: sentences, explanations, checks and pictures. They show only what the journal holds."""
+"""Turns the events of a journal into sentences, explanations (`/why`), checks of invariants, and pictures.
+
+Nothing here asks the cluster, so all of it also works on a journal from a file. This package is unrelated to the role
+*view*, which repeats publications in another format.
+"""

@@ -32,7 +32,7 @@ from coreto.texts.quantities import write_duration, write_shift
 from coreto.views.monitor import describe_violation
 
 EXCERPT_CHARACTERS = 24
-"""How much of a printed line a label has."""
+"""Maximum characters that a label quotes from a line that a tapped container has printed."""
 
 Variant = tuple[type[Event], str]
 """The class of an event, and a code for its variant (see `_variant`)."""
@@ -217,7 +217,7 @@ REASONS = {
     ev.HostSeen: ROLE_GUESSES,
     ev.Inferred: GUESSES,
 }
-"""The meaning of the codes in `reason`."""
+"""For each class of event: the text for each code in its field `reason`, which fills the placeholder `{why}`."""
 
 
 def describe_event(event: Event) -> str:
@@ -252,7 +252,7 @@ def label_of(event: Event) -> tuple[str, ...]:
 
 def message_label(message: Message) -> str:
     """Return the label of a message: its kind and a detail, such as its log entries."""
-    if message.pattern:
+    if message.pattern:  # only the messages of a tapped system have a pattern
         return _tapped_message_label(message)
     if message.kind in ("promise", "prepare", "refuse") and message.epoch:
         return _("{service} · epoch {epoch}", service=message.kind, epoch=message.epoch)

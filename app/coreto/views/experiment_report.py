@@ -1,4 +1,7 @@
-"""Writes the page about an experiment."""
+"""Writes the HTML page with which a scenario of /learn ends: its commands, a diagram, the events, and the questions.
+
+The page's script lets the reader save the diagram as a PNG file.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +70,7 @@ def write_report(report: LabReport, lang: str) -> str:
         _heading(_("What was done")),
         *(f"<p><code>{escape(line)}</code></p>" for line in report.commands),
         _heading(_("What happened")),
-        report.picture[report.picture.index("<svg") :],
+        report.picture[report.picture.index("<svg") :],  # without an XML declaration, if it has one
         f"<p><button>{escape(button_label)}</button></p>",
         "<ol>",
         *(f"<li>{escape(sentence)}</li>" for sentence in report.event_sentences),

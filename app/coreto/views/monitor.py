@@ -136,7 +136,8 @@ def make_violation(rule: str, event: Event, message: str, names: list[str], *val
 
 
 def _may_be_external(event: Received) -> bool:
-    """Whether the message may come from a client or an external server. A role can ignore their Lamport values."""
+    """Whether the message may come from a client or an external server. A role may ignore the Lamport value of such a
+    sender, so `LamportRule` skips the message."""
     return event.peer == CLIENTS or event.kind == "announcement" or event.role == "reference"
 
 
@@ -221,6 +222,8 @@ class AcknowledgedRule:
         epoch = self._epoch_by_coordinator.get(sent.lane)
         acknowledgement = _Acknowledgement(epoch, sent.lane, sent.clock, sent.last, sent.message or sent.id)
         election = self._latest_election
+        # The journal may have reported the next election already. Then check this acknowledgement against it now;
+        # otherwise keep it for the next election.
         is_from_old_coordinator = epoch is not None and epoch < self._epoch
         if is_from_old_coordinator and election is not None and _is_overwritten(acknowledgement, election):
             yield self._lost_write(acknowledgement, election)
@@ -365,6 +368,8 @@ class OffsetRule:
 
     def _changed_since_read(self, event: ClockRound) -> set[str]:
         """Return the clocks that may have been set since the coordinator read them in the given clock round."""
+        # The first round that ends after a change is noted in `_round_in_progress`. A second round of the same
+        # coordinator and epoch has read the clock after the change, so the clock is no longer ignored.
         coordinator_and_epoch = event.name, event.epoch
         for name, time in list(self._changed_at.items()):
             if time < event.time and self._round_in_progress.get(name) == coordinator_and_epoch:
@@ -385,8 +390,11 @@ class OffsetRule:
 
 
 def _with_steps_in_errors(event: ClockRound) -> ClockRound:
-    """Return the round with errors that include the steps of the clocks. A coordinator before release 0.8 leaves them
-    out; it is recognised by claiming that its own clock has no error at all."""
+    """Return the round with errors that include the resolution of the clocks (the size of one tick).
+
+    A coordinator before release 0.8 leaves the resolution out. Its rounds are recognised by an error of 0 for its own
+    clock.
+    """
     if any(reading.name == event.name and reading.error for reading in event.clocks):
         return event
     readings = tuple(
@@ -425,7 +433,8 @@ class Digests:
     """The first state hash reported for each log entry."""
 
     def __init__(self) -> None:
-        # A ring: the position is the index modulo the size, so later entries overwrite older ones. Index 0 is free.
+        # A ring: the position is the index modulo the size, so later entries overwrite older ones.
+        # No entry has the index 0, so that marks an unused slot.
         self._indexes = array("Q", bytes(8 * DIGESTS_MAX))
         self._digests = array("Q", bytes(8 * DIGESTS_MAX))
         self._lane_numbers = array("H", bytes(2 * DIGESTS_MAX))

@@ -30,11 +30,13 @@ _CATEGORY_PATTERNS = {
     "clocks": re.compile(r"(?i)clock|rel[oó]gio|berkeley"),
     "members": re.compile(r"(?i)rank|^(un)?subscribe$|^cancel$"),
 }
-"""For messages without an act, as all are in a journal of version 2."""
+"""Guesses the category of a message that has no `act` from its kind or topic. In a journal of version 2, no message
+has an `act`."""
 
 
 def category_of_tapped_message(message: Message) -> str:
-    """Return the category of a message. It only colours and filters."""
+    """Return the category of a message (see `picture.event_selection.CATEGORIES`). It is used only to colour and to
+    filter the arrows of a diagram, so a wrong guess does little harm."""
     if message.pattern == "subscription":
         return "members"
     if message.act:
@@ -58,7 +60,8 @@ def findings_of(events: Iterable[Event]) -> list[ev.Found]:
 
 
 def changes_of_coordinator(events: Iterable[Event]) -> list[ev.CoordinatorNamed]:
-    """Return the announcements that name another coordinator than the one before, or the same after its end."""
+    """Return the announcements of a new coordinator. Repeated ones are left out, unless that coordinator's program has
+    ended in between."""
     changes: list[ev.CoordinatorNamed] = []
     current = None
     for event in events:
@@ -71,7 +74,7 @@ def changes_of_coordinator(events: Iterable[Event]) -> list[ev.CoordinatorNamed]
 
 
 def inference_legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[str]:
-    """Yield the sentences that say what in a diagram is inferred."""
+    """Yield the sentences below a diagram that give the hosts' roles and the Lamport field; ≈ marks a guess."""
     hosts = hosts_of(events)
     hosts_by_role: dict[str, list[str]] = {}
     for host in (hosts[lane] for lane in lanes if lane in hosts):

@@ -75,7 +75,11 @@ def why_confirmed_coordinator(events: Sequence[Event], name: str, number: int) -
 
 
 def _election_of(events: Sequence[Event], name: str, number: int) -> ElectionExplanation | None:
-    """Explain one election. The journal may be newer than the check, and already have the end of that epoch."""
+    """Explain the election of this server in this epoch, or return None if the journal lacks it.
+
+    The caller has the coordinator from a check of the cluster, and the journal may already show the end of its epoch.
+    So if all events do not lead to this election, try again with only those up to the win.
+    """
     wins = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     won_at = max((win.time for win in wins if (win.name, win.epoch) == (name, number)), default=-math.inf)
     for known_events in (events, [event for event in events if event.time <= won_at]):
@@ -86,8 +90,8 @@ def _election_of(events: Sequence[Event], name: str, number: int) -> ElectionExp
 
 
 def why_no_coordinator(events: Sequence[Event]) -> tuple[str, Chain]:
-    """Return a sentence about the last coordinator, and the events since. Its end may have left none of its own, as
-    when its machine has lost power."""
+    """Return a sentence about the last coordinator, and the events since. The journal may lack the end of that
+    coordinator, for example if its machine has lost power."""
     election = latest_election(events)
     if election is None:
         return _("The journal contains no election: no server has become coordinator since the journal began."), []
@@ -143,7 +147,8 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
     recovered_at = max((event.time for event in events if _shows_recovery(event, old_coordinator)), default=-math.inf)
     signs = [event for event in events if event.time > recovered_at and _suggests_end_of(event, old_coordinator)]
     if any(isinstance(event, ev.HandoverChanged) and event.step == "told" for event in signs):
-        signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]  # it led, whoever suspected it
+        # The coordinator has handed over, so it was still working. A suspicion before that is not the cause.
+        signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
     if isinstance(sign, ev.HandoverChanged):
         # A handover has no fault as its cause. It begins with the latest wait before it, if there was one.
@@ -164,7 +169,8 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
 
 
 def _why_announced(events: Sequence[Event]) -> tuple[str, Chain]:
-    """A tapped system shows only who was announced, and what happened to its hosts."""
+    """Answer `why_coordinator` for a tapped system. Its election is unknown, so return the last two announcements, and
+    the faults, stops and starts since the first of them."""
     changes = changes_of_coordinator(events)
     if not changes:
         return _("No announcement of a coordinator was seen."), []
@@ -192,6 +198,7 @@ def _events_since_step_down(events: Sequence[Event], elected: ev.RoleChanged) ->
 
 
 def _events_since_trouble(events: Sequence[Event], elected: ev.RoleChanged) -> Chain:
+    """Return the faults of the latest coordinator and the attempts to elect another, from the cause of its end on."""
     later_events = [event for event in without_past_faults(events, math.inf) if event.time > elected.time]
     cause_time = _time_of_latest_cause(later_events, elected.name)
     return [
@@ -211,14 +218,14 @@ def why_clock(events: Sequence[Event]) -> tuple[str, Chain]:
 
 def why_down(events: Sequence[Event], name: str, state: RunState, *, runs_here: bool = True) -> tuple[str, Chain]:
     """Return a sentence about the state of a role, and the latest events about the role. `runs_here`: whether the
-    launcher runs it, and so shares its disk and its network with it."""
+    role runs on the launcher's machine. Then the events about that machine's disk and address concern it too."""
     chain = history_of(events, name, is_running=state == "running", runs_here=runs_here)
     present = _(_STATE_SENTENCES[state], who=name)
     return f"{present} {introduce_history(chain, is_running=state == 'running')}", chain
 
 
 def history_of(events: Sequence[Event], name: str, *, is_running: bool, runs_here: bool) -> Chain:
-    """Return the latest events about a role. Only its latest run explains why it is not running."""
+    """Return the latest events about a role. If it is not running, return only those since its last start."""
     search = _search_for_coordinator(events, name) if is_running else []
     chain = [
         event
@@ -266,7 +273,7 @@ def without_past_faults(events: Sequence[Event], until: float) -> list[Event]:
 
 def why_order(events: Sequence[Event], index: int) -> tuple[str, list[tuple[Event, str]]]:
     """Return a description of a log entry, and the events that explain its place in the log, each with a
-    description."""
+    description. `events` must be only those about this entry (`journal.entry_lookup.events_about_entry`)."""
     applied = [event for event in events if isinstance(event, ev.Applied)]
     sent = [event for event in events if isinstance(event, ev.Sent) and event.kind in ("append", "entries")]
     if not applied and not sent:
@@ -303,7 +310,11 @@ _STATE_SENTENCES: dict[RunState, str] = {
 
 
 def _follows(event: Event, elected: ev.RoleChanged) -> bool:
-    """Whether a server follows the winner in its new epoch. After a re-election, that looks like a recovery."""
+    """Whether a server follows the winner in its new epoch.
+
+    If the old coordinator has won again, `_shows_recovery` would take such an event for the end of its trouble, and the
+    cause of the election would be lost. So `latest_election` leaves these events out of its search for the cause.
+    """
     return isinstance(event, ev.RoleChanged) and (event.coordinator, event.epoch) == (elected.name, elected.epoch)
 
 

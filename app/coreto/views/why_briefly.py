@@ -1,7 +1,9 @@
-"""Shortens the explanations of `why` to the few steps that a person needs, in words that need no lesson.
+"""Shortens the explanations of `why` to the main steps, in everyday words: "votes" instead of "promises".
 
-An election has five: the cause, who noticed it, why this server ran, its majority, and the result. If a server with a
-higher rank waits to take over, that is a sixth.
+A person at a terminal sees this form, unless the command ends with `all`.
+
+An election has five steps: the cause, who noticed it, why this server ran, its majority, and the result. If a server
+with a higher rank waits to take over, that is a sixth.
 """
 
 from __future__ import annotations
@@ -39,6 +41,8 @@ def order_briefly(steps: Sequence[Step]) -> list[Step]:
     sends = [event for event, _text in steps if isinstance(event, ev.Sent) and event.kind in ("append", "entries")]
     writer = sends[0].lane if sends else ""
     applications = [event for event, _text in steps if isinstance(event, ev.Applied)]
+    # The writer applies an entry once it is committed, so that event stands for the commit. Only the acknowledgements
+    # before it were needed for the majority.
     commit = next((event for event in applications if event.name == writer), None)
     receipts = [
         event
@@ -74,7 +78,7 @@ def _causes(events: Sequence[Event]) -> list[Step]:
     if len(cuts) < 2 or causes[0] is not cuts[0]:
         return steps_briefly(causes[:1])
     ends = [name for cut in cuts for name in (cut.source, cut.target)]
-    who = max(ends, key=ends.count)
+    who = max(ends, key=ends.count)  # the role that most of the cuts touch
     others = _names(name for name in ends if name != who)
     return [(cuts[0], _("somebody cuts the network between {who} and {names}", who=who, names=others))]
 

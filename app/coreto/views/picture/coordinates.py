@@ -1,7 +1,10 @@
 """Converts a diagram's lanes and rows into shapes with coordinates, so that no labels overlap.
 
 The label of each arrow takes the first free place along the arrow. If there is none, the rows move apart, and all
-labels are placed again.
+labels are placed again, up to `ATTEMPTS_MAX` times. A label that has no place even then is left out.
+
+`layout` explains dots, bands and role spans, and `svg` the style strings, such as "fault 1.3 lost". Lengths are in SVG
+units. A *break* is the dashed line between two rows that are far apart in time.
 """
 
 from __future__ import annotations
@@ -333,7 +336,7 @@ LABEL_PADDING_Y = 1.5
 MIDDLE_SHARE = 0.5
 """The middle between two lanes, as a share of their distance."""
 LAST_SHARE = 0.94
-"""The last position on an arrow that a label may have, as a share of the arrow's length."""
+"""The label of a lost message stays within this share of its shortened arrow, away from the cross at the end."""
 LABEL_OFFSETS = (0.0, -0.14, 0.14, -0.26, 0.26)
 """Offsets that are tried for a label, from the middle between two lanes, as shares of the lanes' distance."""
 

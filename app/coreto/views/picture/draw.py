@@ -1,5 +1,8 @@
-"""Draws the events of a journal as SVG or text. The manual documents these functions, so their arguments keep their
-names: `wish` is the filter of a diagram, and `only` names the plots to draw."""
+"""The entry points of `picture`: draws a journal's events as a diagram or as plots, and exports them to other programs.
+
+The manual documents these functions, so their arguments keep their names: `wish` is the filter of a diagram, and `only`
+names the plots to draw.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 A `Window` limits the time. Within it, the events in *focus* come first: those of an election, or of the log entries
 that the user asked for. Whole categories of messages follow, the most important first, while the diagram has room.
+
+`select_events` is the entry point. An event's *position* is its index in the causally sorted `History`. Only the
+messages of a tapped system have a `pattern`, so the code tests that field to recognise them.
 """
 
 from __future__ import annotations
@@ -29,9 +32,9 @@ EVENTS_MAX = 100
 
 
 LAST_BLOCKS = (2, 32)
-"""The last events of a large journal are first looked for in this many of its last blocks."""
+"""A journal on disk is read in blocks. To find its last events, read the last 2 blocks, then the last 32, then all."""
 EVENTS_MIN = 20
-"""A diagram with fewer events than this gets additional ones."""
+"""A diagram with fewer events than this also gets a part of a category that does not fit as a whole."""
 
 
 class DiagramFilter(msgspec.Struct, frozen=True):
@@ -60,10 +63,11 @@ class Selection(msgspec.Struct, frozen=True):
     left_out: dict[str, int]
     window: Window
     seen_until: dict[str, float] = {}
-    """The time of the latest receipt or restart in each lane, or infinity while the role is down."""
+    """The time of the latest receipt or restart in each lane, or infinity while the role is down. A message
+    that was sent to a lane well before this time, and has not arrived, is drawn as lost."""
     by_the_book: bool = False
     inferences: tuple[Event, ...] = ()
-    """For a tapped system: all that the journal says about its hosts and its format, also later."""
+    """For a tapped system: all events with what the tap has inferred about hosts and format, even after the window."""
 
 
 def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
@@ -191,8 +195,10 @@ class _EventPicker:
 
     def _matches_filter(self, position: int) -> bool:
         event = self._history.events[position]
+        # A message to the sender's own lane is not drawn. A restarted server may send one: it still lists itself as a
+        # peer.
         if not self._is_in_selected_lanes(position) or (isinstance(event, Sent) and event.peer == event.lane):
-            return False  # a restarted server may still list itself as a peer
+            return False
         if not isinstance(event, Message):
             return self._state_event_matches_filter(event)
         if self._is_about_entries:
@@ -338,7 +344,7 @@ def _election_entries(events: Iterable[Event]) -> set[int]:
 
 def _belongs_to_election(event: Message, candidates: set[str]) -> bool:
     """Whether a message is part of an election. A pre-vote counts only if its requester became a candidate."""
-    if event.kind in ("call", "call_answer"):
+    if event.kind in ("call", "call_answer"):  # the request and the reply of a pre-vote
         is_at_requester = isinstance(event, Sent) if event.kind == "call" else not isinstance(event, Sent)
         requester = event.lane if is_at_requester else event.peer
         return requester in candidates
@@ -501,7 +507,7 @@ def _around_kill(events: Sequence[Event]) -> Window:
 
 
 KILL_SECONDS = 3.0
-"""Seconds shown after a kill without an election."""
+"""Seconds shown after a kill that no acknowledged write of a new epoch follows, and before a tapped announcement."""
 
 
 def _is_kill(event: Event) -> bool:

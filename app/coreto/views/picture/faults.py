@@ -136,6 +136,7 @@ def _fault_spans(events: Iterable[Event]) -> Iterator[_FaultSpan]:
             case ev.RoleEnded(name=name) | ev.Halted(name=name):
                 open_faults.setdefault(("down", name), event)
             case ev.RoleStarted(name=name):
+                # A start also ends a pause of that role.
                 for key in {("down", name), ("pause", name, "", "")} & open_faults.keys():
                     yield _FaultSpan(open_faults.pop(key), key, event.time)
             case ev.FaultChanged() if event.fault not in ("kill", "restart"):
@@ -144,7 +145,7 @@ def _fault_spans(events: Iterable[Event]) -> Iterator[_FaultSpan]:
                     yield _FaultSpan(open_faults.pop(key), key, event.time)
                 if event.on and fault_of(event).undo_command:
                     open_faults[key] = event
-                elif event.on:  # it has no duration
+                elif event.on:  # a fault that no command undoes has no duration
                     yield _FaultSpan(event, key, event.time)
     for key, event in open_faults.items():
         yield _FaultSpan(event, key, math.inf)

@@ -47,7 +47,8 @@ class PlacedEvent(msgspec.Struct, frozen=True):
 
 
 ARRIVAL_SECONDS = 0.05
-"""A message sent less than this many seconds before the end of the journal may have arrived later."""
+"""A message counts as lost only if its receiver was still recording this many seconds after it was sent. Otherwise it
+may have been on its way when the journal ended."""
 DELIVERY_SENTENCES: dict[Delivery, str] = {
     "arrived": N_("{message}: {source} → {target}, Lamport {stamp} → {clock}"),
     "again": N_("{message}: {source} → {target}, Lamport {stamp} → {clock}, duplicated"),
@@ -55,9 +56,9 @@ DELIVERY_SENTENCES: dict[Delivery, str] = {
     "unseen": N_("{message}: {source} → {target}, Lamport {stamp}"),
 }
 PAYLOAD_CHARACTERS = 300
-"""How much of a payload the sentence of an arrow has."""
+"""Maximum characters of a message's payload in the sentence of its arrow."""
 UNSTAMPED = N_("{message}: {source} → {target}")
-"""The label for an event that stands for several messages."""
+"""The sentence for a message without a Lamport value, such as an event that stands for several messages."""
 
 
 def arrows_of(
@@ -157,7 +158,8 @@ LANE_ORDER = {"reference": 0, "server": 1, "broker": 2, "clients": 3, "client": 
 
 def lay_out(selection: Selection, title: str) -> Picture:
     events = selection.history.events
-    if not is_tapped(events):  # there, a value that fell is the point
+    # A tapped system keeps its Lamport values: one that decreases is a mistake that its authors should see.
+    if not is_tapped(events):
         events = tuple(without_decreasing_clocks(events))
     selection = msgspec.structs.replace(selection, history=History(events, selection.history.send_position))
     lanes = _lanes(selection)
@@ -208,15 +210,18 @@ class _RowAssigner:
         self._selection = selection
         self._lanes = lanes
         self._departed = set(selection.history.send_position.values())
+        """The positions of the `Sent` events whose receipt is in the diagram too."""
         events = selection.history.events
         self._start = events[0].time if events else 0.0
         self._min_pause = max(PAUSE_SECONDS, PAUSE_SHARE * (events[-1].time - self._start)) if events else 0.0
         self.rows: list[Row] = []
         self.notices: list[Notice] = []
         self._times: list[float] = []
+        """The time of each row, in Unix seconds."""
         self._lanes_in_last_row: set[int] = set()
         self._is_last_row_exclusive = True
         self._row_of: dict[int, int] = {}
+        """The row of each placed event, by its position."""
 
     @property
     def start_time(self) -> float:

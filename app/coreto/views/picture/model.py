@@ -1,6 +1,9 @@
 """A space-time diagram as data: lanes side by side, and rows from top to bottom.
 
 Every arrow points down, or is horizontal if the journal recorded only the sending or only the receipt of the message.
+
+`layout` makes these objects. A `lane` or `row` in them is an index into `Picture.lanes` or `Picture.rows`. Each
+`rename` keeps a released JSON key for a field whose name differs from it.
 """
 
 from __future__ import annotations
@@ -10,8 +13,10 @@ from typing import Literal, NamedTuple
 import msgspec
 
 Delivery = Literal["arrived", "again", "lost", "unseen"]
-"""`again`: a duplicate; `unseen`: the other end records no messages."""
+"""What became of a message. `again`: it arrived a second time. `unseen`: the journal has only one of its ends, and does
+not show that it was lost."""
 ElectionState = Literal["candidate", "establishing", "coordinator"]
+"""`establishing`: the server has the votes, and waits until a majority has stored its noop."""
 
 
 class Cell(NamedTuple):
@@ -37,8 +42,11 @@ class Dot(msgspec.Struct, frozen=True, rename={"category": "sort"}):
     clock: int
     """The Lamport value of the event, or 0 if it is unknown."""
     category: str
+    """A key of `event_selection.CATEGORIES`, or `state_event`. It chooses the colour."""
     label: tuple[str, ...]
+    """The short lines beside the dot; none for the end of a message."""
     sentence: str
+    """The full description, for the text form and for a tooltip."""
 
 
 class Arrow(msgspec.Struct, frozen=True, rename={"category": "sort", "delivery": "fate"}):

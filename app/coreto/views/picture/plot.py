@@ -2,6 +2,8 @@
 
 A *panel* is one plot. A curve consists of *pieces*, with gaps between them. A *band* shades the time of a fault, and a
 *tag* is the label of a fault or an election.
+
+`series` computes the curves. `svg` explains the style strings, such as "fault 1 lost". Lengths are in SVG units.
 """
 
 from __future__ import annotations
@@ -279,7 +281,8 @@ def _level(share: float) -> int:
 
 
 def _cells(curve: Curve, seconds: float, width: int) -> list[float | None]:
-    """Return the value furthest from zero in each column."""
+    """Return the value furthest from zero in each column. A column between two points of a piece repeats the earlier
+    value, and one outside all pieces is None."""
     cells: list[float | None] = [None] * width
     for piece in curve.pieces:
         previous: tuple[int, float] | None = None

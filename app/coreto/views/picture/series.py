@@ -1,4 +1,9 @@
-"""Computes curves from a journal: clock offsets, Lamport values, latency, commits and log indexes over time."""
+"""Computes curves from a journal: clock offsets, Lamport values, latency, commits and log indexes over time.
+
+`series_of` returns the numbers, and `plot` draws them. A *panel* is one plot. A curve consists of *pieces*, with a gap
+where, for example, its server was down. A *slice* is one of the equal time intervals for which rates and latencies are
+computed. The end of the file chooses the range and the grid lines of an axis.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +34,8 @@ POINTS_MAX = 400
 """Maximum points of a curve."""
 EXACT_EVENTS_MAX = 50_000
 MOMENTS_MAX = 4_000
-"""A journal with more than `EXACT_EVENTS_MAX` events is read at this many moments, and at every state event: several
-for each pixel."""
+"""In a journal with more than `EXACT_EVENTS_MAX` events, each lane is sampled only this many times, and at every state
+event. That still gives several samples for each pixel."""
 LOGARITHMIC_OFFSET_SECONDS = 0.2
 """If a clock offset exceeds this many seconds, the axis is logarithmic."""
 
@@ -55,6 +60,7 @@ class PlotMark(msgspec.Struct, frozen=True, rename={"text": "words"}):
     time: float
     text: str
     good: bool = True
+    """False for a failure, which is drawn in the colour of faults."""
     value: float | None = None
 
 
@@ -142,8 +148,11 @@ class _AppliedRange(NamedTuple):
 
 
 class Readings:
-    """What the plots of a cluster need from its events, in no language. The events are read only once, because those
-    of a large journal are decoded each time; and of these, each curve keeps only `MOMENTS_MAX` moments."""
+    """The numbers that the plots of a cluster need. They contain no translated text, so they serve every language.
+
+    They are collected in one pass, because each pass over a large journal decodes all its events again. Such a journal
+    is also sampled (see `MOMENTS_MAX`).
+    """
 
     def __init__(self, events: Sequence[Event]) -> None:
         start_time, end_time = time_span(events)
@@ -179,7 +188,7 @@ class Readings:
     def _record_lamport_value(self, event: Event) -> None:
         if isinstance(event, ev.RoleEnded):
             self.lamport_events.append(event)
-        elif event.role == "server":  # without its items, which may be many
+        elif event.role == "server":  # keep a small copy: the event itself may hold many requests
             self.lamport_events.append(
                 Event(role="server", lane=intern(event.lane), time=event.time, clock=event.clock)
             )
@@ -336,7 +345,7 @@ def _latency_panel(slices: Mapping[int, Sequence[float]], title: str, seconds: f
 
 
 class _Latencies:
-    """The milliseconds from each request to its reply, by the slice in which it was asked. Replies on one connection
+    """The milliseconds from each request to its reply, by the slice of the request's time. Replies on one connection
     are in the order of the requests."""
 
     def __init__(self, start_time: float, slice_seconds: float) -> None:

@@ -2,6 +2,8 @@
 
 A shape's `style` is a few words. The first is a colour of `LIGHT`. A line adds its width and a dash of `DASHES`
 ("fault 1.3 lost"), a filled shape its opacity ("fault 0.16"), and a text further CSS classes ("ink halo").
+The colour `reign` is that of a coordinator. A *halo* is an outline in the background's colour, which keeps a text
+readable on top of lines. A shape's `title` is its tooltip.
 """
 
 from __future__ import annotations
@@ -215,7 +217,7 @@ def _write_number(value: float) -> str:
 
 
 def _valid_in_xml(text: str) -> str:
-    """Remove the characters that XML forbids."""
+    """Replace unprintable characters, some of which XML forbids, with the replacement character."""
     return "".join(character if character.isprintable() else "\ufffd" for character in text)
 
 

@@ -108,6 +108,7 @@ class _TextDiagram:
         names = [name[: self._lane_columns - 1] for name in lanes]
         if len(set(names)) == len(names):
             return [TextLine(" " * MARGIN + "".join(name.center(self._lane_columns) for name in names).rstrip())]
+        # The names take turns on `line_count` lines, so each has the width of that many lanes.
         line_count = min(max(map(len, lanes)), NAME_MAX) // self._lane_columns + 1
         lines = [
             " " * (MARGIN + (self._lane_columns - 1) // 2 + first * self._lane_columns) for first in range(line_count)
