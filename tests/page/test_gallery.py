@@ -21,7 +21,7 @@ FURTHER = pytest.mark.nightly("a further size or language; CI measures the class
     ],
 )
 def test_every_lens_of_every_situation_fits_the_screen(browser, screen, recording):
-    with replaying_tab(browser, screen) as page:
+    with replaying_tab(browser, screen, device_scale_factor=0.25) as page:  # the same layout, with less to paint
         found = {picture: problems(page) for picture in pictures(page, recording)}
     assert found
     assert not [f"{picture}: {texts}" for picture, texts in found.items() if texts]

@@ -2,7 +2,7 @@
 
 import { routeOf } from "./routes.js";
 import { rolesOf, servers } from "./cluster.js";
-import { drawnServers } from "./machines.js";
+import { drawnServers, hasSeveralMachines } from "./machines.js";
 import { STREAM } from "./state.js";
 import { sortOf, total } from "./traffic.js";
 
@@ -37,9 +37,10 @@ function ownPlan(state, room, height) {
   if (state.hasStream) put(STREAM, width - 3.8, height - 1.9);
   const spread = (all.length > 3 || !state.roles.broker ? 2 * (1 - 1 / all.length) : 4 / 3) * Math.PI;
   const [middle, across] = state.roles.broker ? [0.62 * width, Math.min(0.38 * width - 5.6, 0.22 * width, isMany ? 15 : 13)] : [width / 2, Math.min(0.35 * width, 14)];
+  const margin = hasSeveralMachines(state) ? 3.3 : 2.8; // a server's machine may be named below it
   all.forEach(({ name }, place) => {
     const angle = all.length === 1 ? Math.PI / 2 : spread * (place / (all.length - 1) - 0.5);
-    const y = height / 2 + 0.4 + (all.length === 1 ? 0 : (height / 2 - 2.8) * Math.sin(angle));
+    const y = height / 2 + 0.4 + (all.length === 1 ? 0 : (height / 2 - margin) * Math.sin(angle));
     boxes.set(name, { x: middle + across * Math.cos(angle), y, width: isMany ? 7.2 : 9.2, height: isMany ? 2.8 : 3.5 });
   });
   rolesOf(state).filter(({ name }) => !boxes.has(name)).forEach(({ name }, place) => put(name, 3.8 + 7 * Math.floor(place / 2), place % 2 ? 1.9 : height - 1.9));
