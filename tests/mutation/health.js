@@ -123,7 +123,7 @@ function cutOffPair(reachable) {
   for (const name of ["s1", "s2"]) state.roles[name].contact = "cut_off";
   return level(state);
 }
-same([cutOffPair(2), cutOffPair(null)], ["refused 2 4", "refused 1 4"]);
+same([cutOffPair(2), cutOffPair(null)], ["refused 2 4", "refused 0 0"]);
 
 // A server on a machine that is out of reach is neither present nor down.
 function withUnknown(name, rest) {

@@ -105,7 +105,7 @@ export function inferSummary(state) {
     writes,
     condition: conditions[writes] ?? writes,
     group,
-    contactCount: group.length,
+    contactCount: writes === "refused" && state.measured?.reachable === null ? null : group.length,
     sides,
     cutOff: sides.length > 1 ? minorities.flat().filter(isParted) : [],
     isSeenFromHere:
