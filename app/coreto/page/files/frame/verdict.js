@@ -16,7 +16,7 @@ const AROUND_REM = 3.9; // the sign, the arrow and the padding
 
 /**
  * The colour, the sign, and the condition in a word, such as "Degraded · 2 of 3".
- * @returns {{ colour: string, sign?: "ok" | "warn" | "bad" | "wait" | "pause", condition: string, line?: string } | null}
+ * @returns {{ colour: string, sign?: "ok" | "warn" | "bad" | "wait" | "pause", condition: string, count?: string, line?: string } | null}
  */
 function verdictNow() {
   const texts = frameTexts();
@@ -31,22 +31,30 @@ function verdictNow() {
   }
   const [colour, sign] = CONDITION_LOOKS[level];
   const hasCount = all > 0 && level !== "over" && level !== "violated";
-  const condition = conditionTexts()[level] + (hasCount ? ` · ${texts.of(count, all)}` : "");
-  return { colour, sign, condition, line: hasParts && level !== "violated" ? summarySentence() : "" };
+  const share = hasCount ? ` · ${texts.of(count, all)}` : "";
+  const line = hasParts && level !== "violated" ? summarySentence() : "";
+  return { colour, sign, condition: conditionTexts()[level] + share, count: share, line };
 }
 
-/** The whole line, or its part before the colon, in bold if that fits; or nothing. @param {string} line @param {number} room in rem */
-function fitted(line, room) {
+/**
+ * The whole line, or its part before the colon, in bold if that fits; or nothing.
+ * @param {string} line
+ * @param {string} count such as " · 2 of 3", in place of the part after the colon
+ * @param {number} room in rem
+ */
+function fitted(line, count, room) {
   const [, head, rest] = /^(.*?)(: .*?)?\.?$/s.exec(line) ?? [];
   const left = room - widthOf(head, 650);
   if (left < 0) return widthOf(head) <= room && html`<span class="line">${head}</span>`;
-  return head && html`<span class="line"><b>${head}</b>${rest && widthOf(rest) <= left && rest}</span>`;
+  return (
+    head && html`<span class="line"><b>${head}</b>${rest && [rest, count].find((text) => widthOf(text) <= left)}</span>`
+  );
 }
 
 export function Verdict() {
   const { ref, width, rem } = useSize();
-  const { colour, sign, condition, line = "" } = verdictNow() ?? {};
-  const shownLine = fitted(line, width / rem - AROUND_REM);
+  const { colour, sign, condition, count = "", line = "" } = verdictNow() ?? {};
+  const shownLine = fitted(line, count, width / rem - AROUND_REM);
   const isOpen = page.unfolded === "verdict" && line !== "";
   const content = html`${sign && html`<${Icon} name=${sign} />`}<b class=${shownLine ? "unseen" : ""}>${condition}</b>${shownLine}`;
   const pill = line
