@@ -78,7 +78,7 @@ def _election_of(events: Sequence[Event], name: str, number: int) -> ElectionExp
     """Explain the election of this server in this epoch, or return None if the journal lacks it.
 
     The caller has the coordinator from a check of the cluster, and the journal may already show the end of its epoch.
-    So if all events do not lead to this election, try again with only those up to the win.
+    If the journal ends with that coordinator gone or replaced, use only the events up to its win.
     """
     wins = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     won_at = max((win.time for win in wins if (win.name, win.epoch) == (name, number)), default=-math.inf)
@@ -147,7 +147,7 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
     recovered_at = max((event.time for event in events if _shows_recovery(event, old_coordinator)), default=-math.inf)
     signs = [event for event in events if event.time > recovered_at and _suggests_end_of(event, old_coordinator)]
     if any(isinstance(event, ev.HandoverChanged) and event.step == "told" for event in signs):
-        # The coordinator has handed over, so it was still working. A suspicion before that is not the cause.
+        # The coordinator has handed over, so it was still working, even if a server suspected it.
         signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
     if isinstance(sign, ev.HandoverChanged):
@@ -164,6 +164,7 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
         faults = [
             fault for fault in faults if isinstance(fault, ev.FaultChanged) and fault.fault in ("kill", "fill_disk")
         ]
+    # One command may inject several faults, as a partition does. The cause is the first fault of the latest command.
     latest_fault_times = [fault.time for fault in faults if fault.time > faults[-1].time - _ONE_COMMAND_SECONDS]
     return min(latest_fault_times, default=sign.time if sign is not None else 0.0)
 
@@ -225,7 +226,8 @@ def why_down(events: Sequence[Event], name: str, state: RunState, *, runs_here: 
 
 
 def history_of(events: Sequence[Event], name: str, *, is_running: bool, runs_here: bool) -> Chain:
-    """Return the latest events about a role. If it is not running, return only those since its last start."""
+    """Return the latest events about a role. If it is not running, return only those since its last start: an earlier
+    run does not explain why it is down."""
     search = _search_for_coordinator(events, name) if is_running else []
     chain = [
         event
@@ -380,7 +382,11 @@ def _is_fault_of(event: Event, old_coordinator: str) -> bool:
 
 
 def _led_to(event: Event, elected: ev.RoleChanged, old_coordinator: str) -> bool:
-    """Whether an event belongs to the election that ended with the event `elected`."""
+    """Whether an event belongs to the election that ended with the event `elected`.
+
+    Some later events belong to it too: the winner's announcement and first acknowledged write, the servers that begin
+    to follow it, late votes, and the wait of a server with a higher rank that wants to take over.
+    """
     epoch = (elected.epoch, elected.epoch_id)
     match event:
         case ev.Announced(name=name, epoch=number) | ev.FirstAcknowledged(name=name, epoch=number):

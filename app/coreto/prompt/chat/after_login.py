@@ -37,7 +37,9 @@ def resume_conversations(session: ChatSession, login_index: int) -> Done | Messa
     state = _state_on_servers(session, saved_user) if login_index else None
     is_new = state is not None and _is_blank(state)
     if state is not None:
-        if is_new:  # the servers have no read positions yet, so all that came before this login counts as read
+        # The servers have no read positions of this user, who may have read the earlier direct messages in another
+        # program. So all that came before this login counts as read.
+        if is_new:
             state = msgspec.structs.replace(state, places=())
             session.unread_counts.mark_all_read(login_index)
         _restore(session, state)
@@ -106,7 +108,7 @@ def _import_old_file(session: ChatSession, saved_user: SavedUser) -> None:
 
 def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
     """`is_back`: whether the servers have stored conversations of this user. `is_first`: whether they had none before
-    this login. After the import of an old file, both are true."""
+    this login, or this computer had an old file."""
     user = session.user
     sentences = [_("Welcome back, {user}.", user=user) if is_back else _("Welcome, {user}.", user=user)]
     if session.read_sync.is_on and (name_notice := name_greeting(session, is_first=is_first)):

@@ -103,7 +103,7 @@ class ReadPositionSync:
         read_positions = self._unread_counts.unstored_positions(open_conversation)
         # True for each conversation that was joined or opened, and False for each that was left.
         join_changes = {conversation: False for conversation in self._joined if conversation not in joined}
-        # `joined` has the most recent conversation first, so this loop reaches that one last.
+        # `joined` has the most recent conversation first, but the servers take the last join for the most recent one.
         for conversation in reversed(joined):
             if conversation not in self._joined or self._was_opened(conversation, joined):
                 join_changes[conversation] = True

@@ -135,7 +135,11 @@ def _reported_voters(view: ClusterView) -> tuple[str, ...]:
 
 
 def _cause_of(view: ClusterView) -> str:
-    """Return a sentence about the worst problem, or an empty string if the line and the margin already state it."""
+    """Return what the verdict's line and margin leave unsaid about the worst problem; it may be nothing.
+
+    For example, the line says "The chat works only for Coreto's own clients", and this adds that the broker does not
+    answer. The values of `writes` are explained in `core.health.state`.
+    """
     state = view.state
     if state.writes == "slow":
         return _("Messages may time out while they wait for {names}.", names=", ".join(state.slow_disks))
@@ -149,6 +153,7 @@ def _cause_of(view: ClusterView) -> str:
 
 
 def _lesser_problems(view: ClusterView) -> tuple[str, ...]:
+    """Return the texts that follow the worst problem and those of single servers. Some may be empty."""
     is_external = view.state.service == "external"
     unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
     return (*view.other_problems, unknown, _silent_majority_text(view), *view.warnings)
@@ -228,7 +233,8 @@ def _state_of(name: str, voter: Voter) -> str:
 
 def _trouble_of(name: str, cluster: ClusterState) -> str:
     """Describe a program's problem, if there is more to say than its state."""
-    # Such a server's stop message advises wiping its disk. That is wrong while no majority has the data to copy back.
+    # A server that has stopped because its disk has an older copy advises wiping that disk. That is wrong while no
+    # majority has the data to copy back, which is the only time when `lost_disks` has names.
     if name in cluster.lost_disks and name in cluster.stops:
         return ""
     voter = cluster.voters.get(name)

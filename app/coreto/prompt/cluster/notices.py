@@ -84,7 +84,11 @@ class Notices:
     def compare(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool = False) -> None:
         """Add notices about the changes between two checks.
 
-        If `is_reported` is true, a command has just reported the change, so the notices are kept but not shown.
+        The problem, the cluster's id, the class and the links are compared at each check. The coordinator and the
+        voters are compared only while there is no outage.
+
+        If `is_reported` is true, a command has just reported the change. The notices about the problem, the cluster's
+        id and the voters are then kept for /log, but not shown.
         """
         self._compare_problem(old_view, new_view, is_reported=is_reported)
         if _is_other_cluster(old_view, new_view):
@@ -97,16 +101,19 @@ class Notices:
             )
         self._compare_class(new_view)
         self._compare_links(old_view, new_view)
-        # The coordinator and the voters are compared with the last view before the current problem, if there is one.
+        # After an outage, the voters are compared with the last view before it. The coordinator is compared with the
+        # latest one that any check has found.
         baseline = self._before_problem or old_view
         self._known_voters |= {name: state for name, state in baseline.voters.items() if state != "unknown"}
         if old_view.coordinator:
             self._last_coordinator = (old_view.coordinator, old_view.epoch)
         former_coordinator, former_epoch = self._last_coordinator
-        if new_view.problem and new_view.state.service != "working":
+        if new_view.problem and new_view.state.service != "working":  # an outage; a silent proxy, for example, is none
+            # What a command has reported becomes part of the baseline, so that no notice repeats it after the outage.
             self._before_problem = new_view if is_reported else baseline
             return
         self._before_problem = None
+        # The coordinator that the first check finds is no news.
         has_checked_before = baseline.epoch is not None or former_epoch is not None
         is_other_term = (new_view.coordinator, new_view.epoch) != self._last_coordinator
         # This notice is shown even with `is_reported`: the reply to a command such as /kill names no new coordinator.

@@ -205,7 +205,7 @@ def server_rows(
 
 
 def _absence_reason(state: VoterState) -> str:
-    """Say why a member is missing from a survey, which asks only the servers that the reference lists."""
+    """Say why a member is missing from a survey, which covers only the servers that were found to be alive."""
     return _(ABSENT) if state in ("alive", "unknown") else _(STATE_LABELS[state])
 
 

@@ -59,7 +59,7 @@ class ClusterWatcher:
         """The threads in which a command is checking."""
 
     def check(self, control: ControlClient | None, *, is_regular: bool = False, is_reported: bool = False) -> None:
-        """Ask the cluster now, and update `view`. Raise only `GivenUpError`; any other failure is stored in `error`.
+        """Ask the cluster now, and update `view`. Raise `GivenUpError`, but store any other `ClientError` in `error`.
 
         `is_reported` is passed on to `on_change`.
         """

@@ -130,8 +130,8 @@ def _delete(session: ChatSession, channel: str) -> Done:
 
 
 def _has_older_forms(session: ChatSession) -> bool:
-    """Whether the cluster runs with `--older-forms`, for programs of the early release 048bf916. Its prompts learn of a
-    new topic or name only through a chat message."""
+    """Whether the cluster runs with `--older-forms`. It may then serve prompts of the early release 048bf916, which
+    learn of a channel's new topic or name only through a chat message."""
     return session.chat.status().get("older_forms") is True
 
 

@@ -214,9 +214,8 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
 @command("/remove SERVER", N_("turn a voter into a learner"), "/remove s4", "/remove 4", also="remover")
 def _remove(session: ChatSession, server: str) -> Done:
     if session.control is not None:
-        session.control.refuse_resting(
-            server
-        )  # a server that was stopped when it lost its vote cannot be removed again
+        # A server that was stopped when it lost its vote cannot be removed again.
+        session.control.refuse_resting(server)
     name, members = session.chat.remove(_named(session, server))
     _advise_spare_key(session, members)
     return removal_result(name, members)

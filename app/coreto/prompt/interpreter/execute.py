@@ -127,7 +127,7 @@ def _run(session: ChatSession, parsed: Parsed, line: str) -> Result:
     except UnreachableError as error:
         if error.rule != NO_REFERENCE or session.control is None:
             raise
-        # The address of the reference came from the supervisor, so it is not wrong: the reference itself has failed.
+        # The usual error advises checking the reference's address and port, which this prompt got from the cluster.
         message = _("The reference does not answer: type /why down reference, or try again in a moment.")
         raise UnreachableError(message, error.code, error.rule) from None
     if isinstance(result, Messages):

@@ -46,7 +46,8 @@ Outcome = TypeVar("Outcome")
 
 
 class PendingLine:
-    """An unfinished line in a queue. It counts as stuck from the monotonic time `until`."""
+    """An unfinished line in a queue. It counts as stuck from the monotonic time `until`, which is infinite until the
+    line begins. A line of `here` becomes stuck only by being handed over."""
 
     future: Future[Any]
 
@@ -73,9 +74,11 @@ class Lanes:
 
     def __init__(self, max_wait: float = WAITING_SECONDS, on_overtake: Callable[[], None] = lambda: None) -> None:
         """`max_wait`: the seconds after which a line that needs the servers counts as stuck. `on_overtake` is called
-        before a line that overtakes an earlier one, unless that line is an urgent command."""
+        before a line overtakes an earlier one, but not for an urgent command, which was typed for that purpose."""
         self._max_wait = max_wait
         self._on_overtake = on_overtake
+        # `here` has a spare thread for each fault that is handed over. Its lines still begin one by one, because each
+        # waits for its turn in `_run_in_order`.
         self._executors = {
             lane: ThreadPoolExecutor(1 + HANDED_OVER_MAX if lane == "here" else 1, f"prompt-{lane}")
             for lane in get_args(Lane)
@@ -158,7 +161,11 @@ class Lanes:
             executor.shutdown()
 
     def _first_lines(self) -> list[PendingLine]:
-        """Return the unfinished lines of each queue, up to the first that is not handed over."""
+        """Return the unfinished lines of each queue, up to the first that is not handed over.
+
+        The lines behind it wait for it anyway, so they are left out: a /heal that overtakes a stuck message also
+        overtakes the messages queued behind that one.
+        """
         first_lines = []
         for queue in self._queues.values():
             for line in queue:

@@ -72,8 +72,9 @@ def _alive_summary(cluster: ClusterView) -> str:
 
 
 def _unread_summary(all_unread: list[Unread], open_conversation: str) -> str:
+    """Return a text such as `unread: @bia 1!, geral 3, sala 2, +7`. `!` marks a mention or a direct message, and `+7`
+    counts the messages in the conversations that are not named."""
     unread_elsewhere = [unread for unread in all_unread if unread.place != open_conversation]
-    # For example `unread: @bia 1!, geral 3, +7`: `!` marks a mention or a direct message, and `+7` counts the rest.
     if not unread_elsewhere:
         return ""
     labels = []

@@ -270,7 +270,7 @@ class TerminalPrompt:
         conversation = self._session.open_conversation
         columns = self._columns()
         if isinstance(outcome, Sent) and outcome.message.direct and not outcome.arrives_by_subscription:
-            # Only its recipient receives a direct message, so show the sender the message itself.
+            # This prompt is not subscribed to the recipient's direct messages, so show the sent message here.
             return paint_message(outcome.message, view, conversation, columns)
         return paint(outcome, view, conversation, columns, self._days)
 

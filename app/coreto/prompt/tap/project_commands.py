@@ -4,7 +4,7 @@ The faults are those of our own cluster, with the same words. There is no chat, 
 every answer comes from what the tap has seen.
 
 A *finding* is a likely mistake that the tap has noticed in the traffic. The sign ≈ marks what the tap has only
-inferred, such as the role of a container. `TappedProject` has a method for each command; `COMMANDS` lists them.
+inferred, such as the role of a container. `COMMANDS` lists the commands, and `TappedProject` executes them.
 """
 
 from __future__ import annotations

@@ -79,12 +79,14 @@ def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
         for block_count in LAST_BLOCKS:
             since = events.time_before(window.until, block_count)
             selection = _select_in_window(events_for_diagram(events, since, window.until), filters, window)
+            # These blocks suffice if they have enough events, and the diagram begins inside them.
             if len(selection.history.events) >= window.last and selection.history.events[0].time >= since:
                 return selection
     return _select_in_window(events_for_diagram(events, window.since, window.until), filters, window)
 
 
 def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: Window) -> Selection:
+    # Unless the user has set a filter, an election shows only the servers, and the messages of the category `election`.
     if window.is_election and not (filters.kinds or filters.lanes or filters.entry or filters.channel):
         filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
     history = make_history(_drawable(events))
@@ -93,6 +95,7 @@ def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: W
     picker = _EventPicker(history, filters, window)
     positions = picker.pick(window.last)
     picked_positions = set(positions)
+    # For "the last N events", the older ones were not asked for, so the footer does not count them as left out.
     first_position = positions[0] if window.last and positions else 0
     omitted_events = [
         history.events[position]
@@ -161,6 +164,7 @@ class _EventPicker:
         matching = [position for position in self.positions_in_window if self._matches_filter(position)]
         if last:
             return self._with_arrivals(matching[-last:])
+        # The focus and the state events are always shown, even beyond `max_events`.
         picked: list[int] = []
         for group in ("focus", STATE_EVENT, *CATEGORIES):
             in_group = [position for position in matching if self._priority_group(position) == group]

@@ -47,8 +47,9 @@ class PlacedEvent(msgspec.Struct, frozen=True):
 
 
 ARRIVAL_SECONDS = 0.05
-"""A message counts as lost only if its receiver was still recording this many seconds after it was sent. Otherwise it
-may have been on its way when the journal ended."""
+"""A message without a recorded arrival counts as lost if its receiver is down, or has received another message or
+restarted more than this many seconds after the sending. Otherwise it may have been on its way when the journal
+ended."""
 DELIVERY_SENTENCES: dict[Delivery, str] = {
     "arrived": N_("{message}: {source} → {target}, Lamport {stamp} → {clock}"),
     "again": N_("{message}: {source} → {target}, Lamport {stamp} → {clock}, duplicated"),
