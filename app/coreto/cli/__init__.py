@@ -3,8 +3,8 @@ can end into an exit status.
 
 Large modules are imported only after the command is known, so that `--help` is quick.
 
-Here a *role* is any command that runs until it is stopped, such as `up` or `server`, so Ctrl-C is its normal end. Any
-other command does one job, which Ctrl-C interrupts.
+Here a *role* is a command in `commands.ROLES`, such as `up`, `server` or `chat`. It runs until it is stopped, so Ctrl-C
+is its normal end. Ctrl-C interrupts any other command.
 """
 
 from __future__ import annotations
@@ -94,8 +94,8 @@ def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
 def _prepare_stop(options: argparse.Namespace, streams: contextlib.ExitStack) -> None:
     """Decide how Ctrl-C and other signals end the command.
 
-    A command that does one job gets a `KeyboardInterrupt`. A role watches `stop_request` instead, and shuts down in
-    order. Its output goes through a queue, so that a terminal that accepts no output cannot keep it from stopping.
+    A role watches `stop_request`, and shuts down in order. Its output goes through a queue, so that a terminal that
+    accepts no output cannot keep it from stopping. Any other command gets a `KeyboardInterrupt`.
     """
     if options.command not in ROLES:
         signals.interrupt_on_signal()

@@ -356,8 +356,8 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:r
 ))  # fmt: skip
 
 _MEMBERS = (*CLUSTER_LOCATION, REFERENCE, JSON, value("--join", "CODE", types.join_code, argparse.SUPPRESS))
-"""The flags of `members`, `promote` and `remove`. `--join` has no effect on them; it is accepted because an earlier
-release had it."""
+"""The flags of `members`, `promote` and `remove`. `--join` is accepted because an earlier release had it, but has no
+effect: the join code gives no right to change the voters."""
 MEMBER_COMMANDS = (
     Command("members", N_("list voters and learners"), "operate.members:run_members", _MEMBERS),
     Command("promote", N_("turn a learner into a voter"), "operate.members:run_members", (SERVER, *_MEMBERS)),

@@ -10,7 +10,7 @@ USAGE = 2
 UNKNOWN = 3
 """A check reached no verdict."""
 INTERNAL = 70
-"""A bug in Coreto."""
+"""An unexpected exception: a bug in Coreto, or an error of the system that no command handles."""
 INTERRUPTED = 130
 """Ctrl-C or another signal cut the command short, or the reader closed its output."""
 

@@ -1,9 +1,10 @@
 """A lesson as data. `lesson_file` reads it from Markdown, and shows an example.
 
-A lesson is a series of slides, called *cards*. A card asks the class to vote on what will happen, runs an *action* on
-the cluster, and shows the result in a lens. Its *check* is a list of *facts*, such as `coordinator s3`, which must
-become true before the answer is revealed. Instead of the cluster, a card can show a *sandbox*: a small simulation
-inside the lens, driven by *moves* such as `send ana bia`. The *sheet* is the students' worksheet.
+A lesson is a series of slides, called *cards*. A typical card asks the class to vote on what will happen, runs an
+*action* on the cluster, and shows the result in a lens. Its *check* is a list of *facts*, such as `coordinator s3`.
+The answer is revealed once they are true, except those that a wrong choice predicts. Instead of the cluster, a card can
+show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send ana bia`. The *sheet* is the
+students' worksheet.
 """
 
 from __future__ import annotations
@@ -118,4 +119,4 @@ class Plan(NamedTuple):
     notes: list[tuple[int, str]]
     """Everything that the class does not see, except headings and comments."""
     warnings: tuple[tuple[int, str], ...] = ()
-    """Lines that seem to be written for a newer format than the file declares, each with advice."""
+    """At most one: the first line that seems to be written for a newer format than the file declares, with advice."""

@@ -1,8 +1,8 @@
 """Divides the Markdown of a lesson into blocks: headings, paragraphs, items and code (see `lesson_file`).
 
 Teachers type these files in any editor, and in English or Portuguese, so the patterns accept many spellings. A *plan*
-is the whole text of such a file, and `version` is the format that it declares (see `lesson.FORMAT`). A construct that a
-later format added must stay plain text in an older file, which is why the code compares versions.
+is the whole text of such a file, and `version` is the format that it declares (see `lesson.FORMAT`). A file must keep
+its meaning when a later format adds a construct, which is why the code compares versions.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ _FORMAT = re.compile(r"<!--\s*lesson format (\S+?)\s*-->", re.IGNORECASE)
 _FENCE = re.compile(r"\s*(`{3,}|~{3,})\s*([\w+#-]*)")
 _HEADING = re.compile(r"(#{1,6})(?:\s+|(?<=##))([^#\s].*)")
 _CHOICE = re.compile(r"(?:[-*+•\u2010-\u2015]\s*([A-Za-z])[:).]|([A-Ea-e])[:)])\s+(.*)")
+"""Matches `- A: text`, or `A) text` without a bullet. U+2010 to U+2015 are typographic hyphens and dashes."""
 _NUMBERED = re.compile(r"\d{1,3}[.)]\s+(.*)")
 _BULLET = re.compile(r"[-*+•\u2010-\u2015]\s+(.*)")
 WHY_PARAGRAPH = re.compile(
@@ -33,7 +34,7 @@ BOLD_LABEL = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
 """Matches `**label** text`; the groups are the label and the text."""
 _ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
 _REMARK = re.compile(r" {3}|\t")
-"""In a block of code, three spaces or a tab begin the author's remark, which is no part of the command."""
+"""In a line of an action, check, sandbox or script, three spaces or a tab begin the author's remark. It is dropped."""
 
 
 class NumberedLine(NamedTuple):
@@ -125,9 +126,13 @@ def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
 def _begins_item(heading: str, open_block: Block | None, line: str) -> bool:
     """Whether a line that begins with a dash starts a list item, or is only more text.
 
-    `heading` is the level of the latest heading: `#` is the title, `##` a section, and `###` a card. The dash is only
-    text in the lesson's goal (the paragraph under the title), inside a paragraph of a card, and inside the answer to a
-    question on the worksheet. There, a `?` in the line marks the next question.
+    `heading` is the level of the latest heading: `#` is the title, `##` a section, and `###` a card. `open_block` is
+    the paragraph or item directly above the line. The dash is only text in three cases:
+
+    - under the title, where the lesson's goal stands;
+    - on a card, directly below a paragraph, a choice or a numbered item;
+    - in what may be the answer to a question of the worksheet: below a numbered item, or indented below a bullet. A
+      line with `?` is the next question, and so an item again. Below a bullet, so is a line with bold text.
     """
     if open_block is None:
         return heading != "#"

@@ -72,7 +72,7 @@ LineValidator = Callable[[Literal["action", "script"], str], str]
 
 
 def parts_of_card(section: list[Block], version: int) -> list[Block]:
-    """Return the blocks that appear on the card. All others are notes for the teacher."""
+    """Return the blocks from which the card is made. All others are notes for the teacher."""
     parts = [block for block in section if block.kind in ("###", "choice", "code") or is_card_result(block)]
     return [*parts, *_explanation(section), *_why_paragraphs(section), *_steps(section)] if version > 2 else parts
 
@@ -256,6 +256,7 @@ def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, .
             raise UnreadableError(_("a check looks at the cluster, not at a sandbox or a script"), number)
         if fact.choice is not None and fact.choice >= len(card.choices):
             raise UnreadableError(_("the card has no choice {letter}", letter=line[0].upper()), number)
+    # If only wrong choices had facts, the right answer would be revealed without a test of what it predicts.
     checked = {fact.choice for fact in facts} - {None}
     if card.answer is not None and checked and card.answer not in checked:
         reason = _("the answer is {letter}, but no line of the check begins with it", letter=LETTERS[card.answer])

@@ -165,8 +165,9 @@ def _report_lines(figures: Sequence[Figure], options: argparse.Namespace) -> lis
 
 
 def _table(figures: Sequence[Figure]) -> Rows:
-    """Return a row for each case. The last three columns show how disturbed the machine was in the worst run: the time
-    of a disk sync, the system's load, and the share of CPU time that other virtual machines took (`steal`)."""
+    """Return a row for each case. The last three columns show how disturbed the machine was, each as its maximum over
+    the runs: the time of a disk sync, the system's load, and the share of CPU time that the hypervisor withheld
+    (`steal`)."""
     metric_names = list(dict.fromkeys(name for figure in figures for name in figure.medians))
     main_metric = next(iter(metric_names), "")
     headings = [*figures[0].case, *metric_names, f"{main_metric} min", f"{main_metric} max", "sync_ms", "load", "steal"]

@@ -48,8 +48,11 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
 
 
 def _with_remembered_options(options: UpOptions, contents: FolderContents) -> UpOptions:
-    """Return the options with the folder's number of servers and, in a lab, its address, ports and rate limit. The
-    cluster listens on the network again only if it cannot work without other machines; else it stays on loopback."""
+    """Return the options with what the folder of a lab remembers, except where the user has set a value.
+
+    That is the number of its own servers. The address, ports and rate limit return only if the cluster cannot work
+    without other machines, or takes over; otherwise loopback stays the default.
+    """
     # The folder has no server that could be started.
     if not contents.usable:
         return options

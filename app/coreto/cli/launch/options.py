@@ -114,7 +114,7 @@ class RoleOptions(CommonOptions, frozen=True, kw_only=True):
     genesis: int = 0
     """The number of servers that form a new cluster together, or 0 to join an existing one."""
     no_teacher: bool = False
-    """Whether a server in a child process gets no owner's secret, and so cannot act with the teacher's rights."""
+    """Whether a `steered` server in a cluster with a key gets no owner's secret. Without a key, it has no effect."""
 
 
 Options = TypeVar("Options", bound=CommonOptions)

@@ -302,6 +302,9 @@ class _JoinedServer(_StandaloneRole):
 
     `make_sink` creates `_reporting`, the thread that sends the events and receives the launcher's commands. It needs
     the ZeroMQ context, which does not exist before `run`.
+
+    In the names here, a *follower* is no follower of the log: `_follower_driver` keeps track of which machine is the
+    lab's first one (see `launcher.lab.following`).
     """
 
     def __init__(
@@ -367,7 +370,7 @@ class _JoinedServer(_StandaloneRole):
         return own_host(self._first_machine_host) if is_loopback(advertised_host) else advertised_host
 
     def _on_launcher_lost(self) -> None:
-        if self._waits_for_restart:  # nobody is left to type /restart
+        if self._waits_for_restart:  # nobody is left to type /restart, so the server starts again by itself
             self._restart_requested.set()
         if self._has_lost_first_machine:
             self._has_advised_take_over = True

@@ -238,6 +238,7 @@ def _start_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey
     addresses = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
     if has_open_address(addresses.bind) and (advice := block_rule_advice()):
         say(advice)
+    # A server that joins at the default ports expects a `coreto up` there, and sends it its events.
     reports_to_launcher = not options.genesis and bool(journal_address(options, options.reference))
     config = ServerConfig(
         name=name,
@@ -325,6 +326,7 @@ def _listen_host(options: RoleOptions, reference: str, key: ClusterKey | None) -
 
 
 def _run_with_lock(folder: Path, lock_name: str, run: Callable[[], int]) -> int:
+    """Create the folder, and call `run` while it is locked. Raise `CommandError` if another program has the lock."""
     folder_lock = FolderLock(folder / lock_name)
     try:
         make_folder(folder)

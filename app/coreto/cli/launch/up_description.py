@@ -35,7 +35,7 @@ def refuse_contradictions(options: UpOptions) -> None:
 
 def with_free_ports(options: UpOptions) -> UpOptions:
     """Return the options with other ports if the default ones are in use. The ports stay as they are if others may rely
-    on them: in a lab, without a prompt, or if the user has chosen them."""
+    on them: in a lab, without a prompt, or if --base-port names other ports than the default."""
     if options.is_lab or options.no_repl or options.base_port != ports.BASE_PORT:
         return options
     if not options.ephemeral:

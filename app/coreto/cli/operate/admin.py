@@ -129,7 +129,7 @@ def poll_clock(admin: Admin) -> int:
 
 def hold_election(admin: Admin) -> int:
     """Request an election; print each server's reply, and whether the coordinator or its epoch has changed."""
-    # All live servers are asked for the outcome, even if only one is asked to hold the election.
+    # If the chosen server names no coordinator afterwards, the other live servers are asked for the outcome.
     witnesses = admin.live_servers()
     servers = [find(witnesses, admin.options.server)] if admin.options.server else witnesses
     outcome = request_election(admin.context, servers, admin.options.timestamp, witnesses=witnesses)

@@ -1,8 +1,8 @@
 """For `coreto simulate FOLDER`: decides who handed in which files, and which of them get a row in the teacher's table.
 
 A *hand-in* is one entry of the class's folder: a student's folder, archive or file. Each gets at least one row. `ours`
-are the files that equal one of Coreto's own: the *starter* of an exercise, or its worked solution. They appear if a
-student has copied one, or has handed in the manual that `coreto guide --save` wrote.
+are the files whose code, apart from comments and layout, is Coreto's own: the *starter* of an exercise, or its worked
+solution. They appear if a student has copied one, or has handed in the manual that `coreto guide --save` wrote.
 """
 
 from __future__ import annotations
@@ -69,6 +69,7 @@ def _hand_ins(root: Path, files: list[ClassFile], solution_names: list[Path]) ->
             continue
         files_by_stem = defaultdict(list)  # ana.py and ana.pdf are one hand-in
         for file in files:
+            # A loose file lies directly in the class's folder, and not in a student's folder or archive.
             is_loose = children[file.name] == file.name and file.content is not Content.EMPTY_FOLDER
             child = children[file.name]
             files_by_stem[_without_ending(child) if is_loose or archive_ending(child) else child].append(file)

@@ -201,7 +201,7 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
 def _judge_and_save(
     record: Record, folder: Path, edition: Edition | None = None, corrections: Corrections = NO_CORRECTIONS
 ) -> SystemReport:
-    """Judge a record, and return the report with a picture for its verdicts. Save the record in `folder`, and beside it
+    """Judge a record, and return the report with pictures of its verdicts. Save the record in `folder`, and beside it
     the *replay*: a journal of the run, for `coreto open`."""
     try:
         (folder / RECORD).write_bytes(encode_record(record))

@@ -1,4 +1,4 @@
-"""`coreto open`: serves the web interface, for a journal or a capture, or for a running cluster.
+"""`coreto open`: serves the web interface, for a journal or a capture, or as the child process of a running cluster.
 
 A browser is waiting, so the start must be quick: each of the two ways imports only what it needs, inside its function.
 """

@@ -229,7 +229,6 @@ class ScenarioRun:
         ticking = threading.Event()
         while not condition():
             deadline_state = deadline.state
-            # A deadline is "open" while there is time left, and has "passed" when there is none.
             if deadline_state != "open":
                 return "missed" if deadline_state == "passed" else "too_slow"
             ticking.wait(pause)

@@ -100,7 +100,7 @@ class Expect(msgspec.Struct, frozen=True, rename={"broken": "break"}):
 
     verdict: Verdict = "valid"
     hold: tuple[str, ...] = ()
-    """Names of rules that must hold, in addition to those of every scenario (see `rules.ASSUMPTIONS`)."""
+    """Names of `rules.ASSUMPTIONS` that must hold. The `rules.INVARIANTS` must hold in every scenario anyway."""
     broken: tuple[str, ...] = ()
     """Names of rules that the run must violate, to disprove an assumption. The key in the file is `break`."""
     happen: tuple[dict[str, Any], ...] = ()
