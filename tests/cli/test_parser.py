@@ -107,9 +107,16 @@ def test_empty_folder_name_is_refused(capsys, monkeypatch, command):
     assert "CORETO_DATA: the value is empty" in refusal(capsys, *command.split())
 
 
-@pytest.mark.parametrize(("text", "seeds"), [("0-99", (0, 99)), ("7", (7, 7)), ("3-3", (3, 3))])
+@pytest.mark.parametrize(
+    ("text", "seeds"), [("0-99", (0, 99)), ("7", (7, 7)), ("3-3", (3, 3)), (str(2**128), (2**128, 2**128))]
+)
 def test_seeds_can_be_given_as_a_number_or_a_range(text, seeds):
     assert parse(["simulate", "--seeds", text]).seeds == seeds
+
+
+@pytest.mark.parametrize("text", ["²", "0-²", "0-" + "9" * 5000], ids=lambda text: text[:5])
+def test_seeds_with_odd_or_too_many_digits_are_refused_with_an_example(capsys, text):
+    assert "as a range: try 0-99" in refusal(capsys, "simulate", "--seeds", text)
 
 
 def test_usage_error_is_translated_into_portuguese(capsys):

@@ -40,6 +40,8 @@ RATE_MAX = 1000.0
 """Maximum messages per second from one bot."""
 DIGITS_MAX = 20
 """Longer numbers are rejected before `int` sees them, because it raises its own error for thousands of digits."""
+SEED_DIGITS_MAX = 4300
+"""A seed has no upper bound of its own, so it may be as long as `int` converts by default."""
 SECONDS_MAX = 86_400.0
 """Longest duration that a command accepts: one day."""
 
@@ -47,8 +49,12 @@ _HOST = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?|\*")
 _ADDRESS = re.compile(r"tcp://([^:/\s]+):(\d{1,5}|\*)")
 
 
+def _is_number(text: str, digits_max: int) -> bool:
+    return text.isascii() and text.isdigit() and len(text) <= digits_max
+
+
 def _number(text: str, low: int, high: int) -> int:
-    if not text.isascii() or not text.isdigit() or len(text) > DIGITS_MAX or not low <= int(text) <= high:
+    if not _is_number(text, DIGITS_MAX) or not low <= int(text) <= high:
         raise ArgumentTypeError(_("'{text}' is not a number from {low} to {high}", text=text, low=low, high=high))
     return int(text)
 
@@ -104,7 +110,8 @@ def sizes(text: str) -> tuple[int, ...]:
 def seeds(text: str) -> tuple[int, int]:
     """Parse a range such as 0-99; return its first and its last number."""
     first, dash, last = text.partition("-")
-    if not first.isdigit() or (dash and not last.isdigit()) or (dash and int(last) < int(first)):
+    are_numbers = _is_number(first, SEED_DIGITS_MAX) and (not dash or _is_number(last, SEED_DIGITS_MAX))
+    if not are_numbers or (dash and int(last) < int(first)):
         raise ArgumentTypeError(_("I can't read '{text}' as a range: try 0-99", text=text))
     return int(first), int(last or first)
 
