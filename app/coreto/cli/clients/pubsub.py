@@ -74,7 +74,7 @@ def _print_publication(frames: list[bytes], options: argparse.Namespace) -> None
     """
     topic = frames[0].decode("utf-8", "replace")
     if len(frames) == 1:  # a text view sends the topic and the message in one frame
-        topic = topic.split()[0]
+        topic = next(iter(topic.split()), "")
     if topic not in options.topics and "" not in options.topics:
         return
     write_lines(sys.stdout, [_as_json(topic, frames)] if options.json else _as_lines(topic, frames))
