@@ -50,6 +50,13 @@ def test_incomplete_or_wrong_class_command_shows_the_usage_line(teacher, chat, l
     assert not chat.decisions
 
 
+@pytest.mark.parametrize("line", ["/class slow 000000009999", "/class confirm ana 1234567890"])
+def test_class_command_with_a_long_number_beyond_its_limit_is_refused(teacher, chat, line):
+    with pytest.raises(UsageError, match="unmute USER"):
+        execute(teacher, line)
+    assert not chat.decisions
+
+
 def test_message_can_be_hidden_by_quoting_some_of_its_words(teacher, chat):
     execute(teacher, "/login ana")
     execute(teacher, "/publish geral a rude word")

@@ -16,7 +16,7 @@ from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.prompt.cluster.invitation import invite
 from coreto.prompt.commands.cluster import index_of, refuse_if_replaced
 from coreto.prompt.errors import UsageError, refused
-from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command
+from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command, whole_number
 from coreto.prompt.names import teacher_answers
 from coreto.prompt.names.protection import renew_code
 from coreto.prompt.session import ChatSession
@@ -28,6 +28,8 @@ BOTS_MAX = 50
 """Maximum bots that /bots starts."""
 SLOW_SECONDS_MAX = 3_600
 """Maximum seconds between two messages in slow mode."""
+_CONFIRM_NUMBER_MAX = 999_999_999
+"""Largest number that `/class confirm` sends; the servers compare it with the digits of each request."""
 PORTUGUESE = {
     "fechar": "close",
     "abrir": "open",
@@ -68,8 +70,8 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
         case "open" if not rest:
             _set_closed(session, is_closed=False)
             return Done(_("The class is open: everybody can write."))
-        case "slow" if rest.isascii() and rest.isdecimal() and int(rest[:9]) <= SLOW_SECONDS_MAX:
-            return _set_slow_mode(session, int(rest))
+        case "slow" if (seconds := whole_number(rest, SLOW_SECONDS_MAX)) is not None:
+            return _set_slow_mode(session, seconds)
         case "mute" if rest:
             return Done(_mute(session, _user_name(rest)))
         case "unmute" if rest:
@@ -88,8 +90,8 @@ def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
     match action:
         case "requests" if not rest:
             return teacher_answers.list_requests(session)
-        case "confirm" if user and digits.isascii() and digits.isdecimal() and int(digits[:9]):
-            return teacher_answers.confirm(session, _user_name(user.strip()), int(digits[:9]))
+        case "confirm" if user and (number := whole_number(digits, _CONFIRM_NUMBER_MAX)):
+            return teacher_answers.confirm(session, _user_name(user.strip()), number)
         case "admit" if not rest:
             return teacher_answers.admit(session)
         case "mute-author" if rest.strip(QUOTES):

@@ -237,6 +237,15 @@ def _argument(name: str, label: str, *, optional: bool, is_last: bool) -> Argume
     return Argument(name, kind, label, optional, rest=takes_rest, choices=choices)
 
 
+def whole_number(text: str, largest: int) -> int | None:
+    """Return the number from 0 to `largest` that a text of digits stands for, or None for any other text."""
+    digits = text.lstrip("0") or "0"
+    # The length is checked first, because `int` raises an error for thousands of digits.
+    if not text.isascii() or not text.isdecimal() or len(digits) > len(str(largest)):
+        return None
+    return int(digits) if int(digits) <= largest else None
+
+
 def placeholder(argument: Argument) -> str:
     """Return an argument as it is written in the help text, such as `CHANNEL` or `[NUMBER]`."""
     label = _(argument.label)

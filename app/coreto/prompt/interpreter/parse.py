@@ -11,7 +11,7 @@ import msgspec
 
 from coreto.prompt.commands import BY_NAME, PLAIN_TEXT, command_named
 from coreto.prompt.errors import ChatError, UsageError, refused
-from coreto.prompt.interpreter.command_definition import QUOTES, Argument, PromptCommand
+from coreto.prompt.interpreter.command_definition import QUOTES, Argument, PromptCommand, whole_number
 from coreto.prompt.interpreter.name_suggestions import nearest_command
 from coreto.texts import _
 from coreto.texts.user_text import HIDDEN, bare, excerpt, join_surrogates, with_hyphens
@@ -217,7 +217,8 @@ def _cleaned(argument: Argument, value: str) -> str:
 
 
 def _checked_number(value: str) -> str:
-    if not value.isdecimal() or not value.isascii() or not 1 <= int(value[:9]) <= HISTORY_ROWS_MAX:
+    number = whole_number(value, HISTORY_ROWS_MAX)
+    if not number:
         raise UsageError(
             _(
                 "Type a number from 1 to {limit}, not '{value}'.",
@@ -225,7 +226,7 @@ def _checked_number(value: str) -> str:
                 limit=HISTORY_ROWS_MAX,
             )
         )
-    return value
+    return str(number)
 
 
 def _checked_choice(argument: Argument, value: str) -> str:

@@ -24,7 +24,7 @@ from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.output.results import Column, Done, Leave, Result, Rows
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand
+from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, whole_number
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import arguments_in
 from coreto.texts import N_, _
@@ -222,8 +222,8 @@ class TappedProject:
         words = rest.split()
         count = ROWS_DEFAULT
         if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
-            count = int(words.pop()[:9])
-        if len(words) > 1 or not 0 < count <= ROWS_MAX:
+            count = whole_number(words.pop(), ROWS_MAX) or 0
+        if len(words) > 1 or not count:
             raise UsageError(_("Give the name of a container, and a number from 1 to {limit}.", limit=ROWS_MAX))
         name = self._resolve_coordinator(words[0]) if words else ""
         if name:
