@@ -74,6 +74,7 @@ def test_why_command_requests_only_the_events_it_needs(session, control, line, a
         "/why order",
         "/why order 0",
         "/why order x",
+        "/why order 99999999999999999999999",
         "/why order -1",
         "/why coordinator s1",
     ],

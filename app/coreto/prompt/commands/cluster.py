@@ -46,7 +46,7 @@ from coreto.prompt.cluster.tables import (
     status_facts,
 )
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command, placeholder
+from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command, placeholder, whole_number
 from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
@@ -73,6 +73,8 @@ CLOCK_COLUMNS = (
 """The columns of /clocks."""
 BRIEF_CLOCK_COLUMNS = ("name", "offset", "adjustment", "error")
 """The columns of /clocks that a person at a terminal sees, unless `all` is typed."""
+INDEX_MAX = 2**63 - 1
+"""Largest index of the log that a request can carry."""
 LOG_DEFAULT = 20
 """Notices shown by /log without a number."""
 TRACE_DEFAULT = 20
@@ -421,8 +423,8 @@ def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Eve
     if (topic == "clock" and not rest) or (topic == "down" and rest):
         title, chain = explain_role(session, rest) if rest else why_clock(journal.events())
         return _event_table(title, ((event, describe_event(event)) for event in chain)), steps_briefly(chain)
-    if topic == "order" and rest.isascii() and rest.isdigit() and int(rest):
-        return _why_order(journal, int(rest))
+    if topic == "order" and (index := whole_number(rest, INDEX_MAX)):
+        return _why_order(journal, index)
     if topic == "last" and not rest:
         return _why_order(journal, index_of(session))
     topics = placeholder(BY_NAME["why"].arguments[0]).strip("[]").replace("|", ", ")
@@ -572,7 +574,7 @@ def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:
         file = subject
         subject = ""
     subject = PORTUGUESE.get(comparable(subject), subject.lower())
-    is_event_count = subject.isascii() and subject.isdigit() and 0 < int(subject) <= EVENTS_PER_REPLY_MAX
+    is_event_count = bool(whole_number(subject, EVENTS_PER_REPLY_MAX))
     if subject not in ("", *AROUND, MESSAGE) and not is_event_count:
         usage = _(
             "`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX
