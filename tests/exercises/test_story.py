@@ -89,7 +89,7 @@ def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
 
 
 def test_lower_winner_is_told_with_the_higher_node_that_did_not_answer():
-    assert_in_order(explain("no OK")[0], ("", "node 3 receives it, and does not answer"), ("self.report(", "node 1"))
+    assert_in_order(explain("no OK")[0], ("", "node 3 does not answer node 1"), ("self.report(", "node 1"))
 
 
 @pytest.mark.parametrize("bug", BUGS)

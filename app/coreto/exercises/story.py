@@ -267,7 +267,8 @@ class _Teller:
                 yield from map(_send_event, answers)
                 for first, second in pairwise(answers):
                     if first.subject is second.subject:
-                        yield Event(second, None, _("node {node} receives that message a second time", node=win.node))
+                        fields = {"node": win.node, "sender": second.cause and second.cause.node}
+                        yield Event(second, None, _("node {node} receives a second copy from node {sender}", **fields))
                 count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
                 heard = _("with these messages, only {count} of {total} back it", count=count, total=self._node_count)
                 yield _report_event(win, f"; {heard}" if answers and 2 * count <= self._node_count else "")
@@ -295,9 +296,14 @@ class _Teller:
                 replies = [reply for reply in self._arrivals_of(arrival) if reply.node == win.node]
                 yield from map(_send_event, replies[:1])
                 for reply in replies[:1]:
-                    yield Event(reply, None, _("node {node} receives it", node=reply.node) + _of_lines(reply))
+                    yield Event(
+                        reply,
+                        None,
+                        _("node {node} receives the answer of node {sender}", node=win.node, sender=arrival.node)
+                        + _of_lines(reply),
+                    )
                 if not any(send.receiver == win.node for send in _sends(arrival)):
-                    sentence = _("node {node} receives it, and does not answer", node=arrival.node)
+                    sentence = _("node {node} does not answer node {sender}", node=arrival.node, sender=win.node)
                     yield Event(arrival, None, sentence + _of_lines(arrival))
         yield _report_event(win)
 
