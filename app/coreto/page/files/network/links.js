@@ -3,6 +3,7 @@
 import { html } from "../base/view.js";
 import { page } from "../frame/app.js";
 import { breakIt, canBreak } from "../frame/breaking.js";
+import { isCramped } from "../frame/lens-size.js";
 import { rolesOf } from "../model/cluster.js";
 import { isBlocked } from "../model/state.js";
 import { CLIENTS } from "../model/stage.js";
@@ -19,7 +20,7 @@ function Cell({ source, target }) {
   const { state } = page;
   const flows = Object.values(state.ways).filter((flow) => flow.source === source && flow.target === target);
   const { rate, lost, delay } = total(flows);
-  if (isBlocked(state, source, target)) return html`<td class="broken">${words.cut}</td>`;
+  if (isBlocked(state, source, target)) return html`<td class="broken" title=${words.cut}>${isCramped() ? "✕" : words.cut}</td>`;
   const text = html`${rate > 0 && html`<b>${Math.round(rate)}</b>`}${delay > 0 && html` <span class="soft">${delay < 0.001 ? "<1" : Math.round(delay * 1000)} ms</span>`}${lost > 0 && ` ${words.lost(Math.round(lost))}`}`;
   const isLink = flows.length > 0 || [source, target].every((name) => state.roles[name]?.kind === "server");
   return html`<td class=${lost ? "broken" : ""}>${canBreak() && isLink
