@@ -36,7 +36,7 @@ def test_every_fault_of_a_role_is_described():
     assert "paused" in words[0]
     assert "was killed" in words[1]
     assert "by itself" in words[2]
-    assert "first message" in words[3]
+    assert "one more message" in words[3]
     assert "50 ms" in words[4]
     assert "full" in words[5]
     assert "-4 s" in words[6]
