@@ -4,6 +4,7 @@ import pytest
 
 from tests.faults.soak import soak, told
 from tests.support.repetitions import repetitions
+from tests.support.variants import nightly_unless_repeated
 
 pytestmark = pytest.mark.processes
 
@@ -12,6 +13,7 @@ SEED = 1
 SERVERS = 5
 
 
+@nightly_unless_repeated("CI kills servers under load in tests/system/test_load_and_kill.py")
 @pytest.mark.timeout(SECONDS * 2 + 300)
 def test_acknowledged_writes_survive_repeated_kills_and_shutdowns(record_property):
     summary, folder = soak(SECONDS, SEED, SERVERS)

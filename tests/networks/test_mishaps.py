@@ -22,6 +22,7 @@ from tests.networks.mishaps.campaign import (
 from tests.support.advice import CATALOGUE
 from tests.support.repetitions import repetitions
 from tests.support.tools import missing, needs
+from tests.support.variants import nightly_unless_repeated
 
 SEEDS_MAX = 24
 ONCE_FAILED = (
@@ -36,6 +37,7 @@ def _isolation(hosts):
         missing("namespaces for mounts and processes (they need Linux, root and unshare)")
 
 
+@nightly_unless_repeated("CI operates the lab of the manual, and compares the screens of one mishap")
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("_isolation")
 def test_lab_keeps_its_promises_through_mishaps(tmp_path):

@@ -8,6 +8,9 @@ from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.run import Simulation
 from coreto.simulator.virtual_time import Scheduler
 from tests.simulator.mutants import FOUND_BY, OF_NAMES
+from tests.support.variants import marked
+
+FURTHER_RULE = pytest.mark.nightly("CI removes the other rules, and one rule of the names")
 
 
 def violation(seed, servers, *, has_names):
@@ -16,7 +19,7 @@ def violation(seed, servers, *, has_names):
     return Simulation(seed, servers, profile=profile).violation()
 
 
-@pytest.mark.parametrize("rule", FOUND_BY)
+@pytest.mark.parametrize("rule", marked(FOUND_BY, FURTHER_RULE, only=[*OF_NAMES[1:], "who lives knows where to join"]))
 def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule, record_property):
     servers, seeds = FOUND_BY[rule]
     with without(rule):
