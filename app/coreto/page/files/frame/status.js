@@ -2,7 +2,7 @@
 
 import { servers } from "../model/cluster.js";
 import { isStarting, summaryOf } from "../model/health.js";
-import { verdictOf } from "../model/verdict.js";
+import { verdictOf } from "./verdict-words.js";
 import { timeOfDay } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, page } from "./app.js";

@@ -2,11 +2,11 @@
 
 import { language } from "../texts/catalogue.js";
 import { summaryTexts } from "../texts/summary.js";
-import { servers, votersOf } from "./cluster.js";
-import { summaryOf } from "./health.js";
-import { isLearner } from "./machines.js";
+import { servers, votersOf } from "../model/cluster.js";
+import { summaryOf } from "../model/health.js";
+import { isLearner } from "../model/machines.js";
 
-/** @typedef {import("./types.js").State} State */
+/** @typedef {import("../model/types.js").State} State */
 
 /** @param {State} state */
 function inferredLine(state) {
@@ -24,7 +24,7 @@ function inferredLine(state) {
  * The words of the latest check, which are those of `/status`, unless an event has changed the outcome since.
  * Then, and in a recording without checks, there is only a line.
  * @param {State} state
- * @returns {import("./types.js").Verdict}
+ * @returns {import("../model/types.js").Verdict}
  */
 export function verdictOf(state) {
   const { writes, contactCount } = summaryOf(state);
