@@ -58,7 +58,7 @@ USAGE_COLUMNS = 22
 FIRST_SCREEN = {
     N_("Chat"): {"login": "", "join": "", "message": "", "history": "", "search": "", "quit": ""},
     N_("Break the cluster"): {
-        "servers": N_("the state of each server"),
+        "status": "",
         "kill": N_("kill a server"),
         "restart": N_("start it again"),
         "partition": N_("cut the network"),
@@ -69,6 +69,7 @@ FIRST_SCREEN = {
 }
 """The commands that /help shows, under their headings, each with a shorter help text if it needs one."""
 SHORT_HELPS = {
+    "servers": N_("the state of each server"),
     "top": N_("compare the servers"),
     "promote": N_("turn a learner into a voter"),
     "diagram": N_("draw what happened"),
