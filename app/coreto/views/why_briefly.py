@@ -9,6 +9,7 @@ with a higher rank waits to take over, that is a sixth.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import TypeVar
 
 from coreto.core.health.state import epoch_name
 from coreto.journal import events as ev
@@ -16,20 +17,50 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import CLIENTS, STREAM
 from coreto.texts import _
 from coreto.views.event_descriptions import describe_event
+from coreto.views.why import without_past_faults
 
 Step = tuple[Event, str]
 """An event, and its description."""
+_EventT = TypeVar("_EventT", bound=Event)
+_ONE_STEP_SECONDS = 0.1
+"""Events share a step, and so its time, only if they are this close."""
 
 
-def election_briefly(chain: Sequence[Event]) -> list[Step]:
-    """Shorten the events that led to a coordinator, or those since the last one."""
+def election_briefly(chain: Sequence[Event], journal: Sequence[Event] = ()) -> list[Step]:
+    """Shorten the events that led to a coordinator, or those since the last one. In the latter case, add from `journal`
+    the other servers that are killed or paused: they are missing from the majority."""
     wins = [event for event in chain if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     earlier_events = chain[: chain.index(wins[-1])] if wins else chain
     suspicions = [event for event in earlier_events if isinstance(event, ev.Suspected)]
     ending = _victory(earlier_events, wins[-1]) if wins else _latest_attempts(chain)
     waits = [event for event in chain[len(earlier_events) :] if isinstance(event, ev.HandoverChanged)]
     steps = [*_causes(earlier_events), *steps_briefly([*suspicions[:1], *ending, *waits[-1:]])]
-    return sorted(steps, key=lambda step: chain.index(step[0]))
+    steps.sort(key=lambda step: chain.index(step[0]))
+    if wins:
+        return steps
+    return _with_causes(steps, steps_briefly(_lasting_stops(journal)))
+
+
+def clock_briefly(chain: Sequence[Event]) -> list[Step]:
+    """Give an injected jump one step: the launcher reports it as a fault, and the server reports it too."""
+    skewed = {event.target for event in chain if isinstance(event, ev.FaultChanged) and event.fault == "skew"}
+    return steps_briefly(
+        event for event in chain if not (isinstance(event, ev.ClockSet) and not event.by and event.name in skewed)
+    )
+
+
+def history_briefly(chain: Sequence[Event], journal: Sequence[Event]) -> list[Step]:
+    """Describe what happened to a role. Add the cut behind the latest suspicion: `chain` lacks a healed one."""
+    suspicion = next((event for event in reversed(chain) if isinstance(event, ev.Suspected)), None)
+    if suspicion is None:
+        return steps_briefly(chain)
+    cuts = [
+        event
+        for event in without_past_faults(journal, suspicion.time)
+        if isinstance(event, ev.FaultChanged) and event.fault == "cut" and event.time <= suspicion.time
+        if {event.source, event.target} == {suspicion.name, suspicion.suspect}
+    ]
+    return _with_causes(steps_briefly(chain), _causes(cuts))
 
 
 def steps_briefly(events: Iterable[Event]) -> list[Step]:
@@ -37,7 +68,7 @@ def steps_briefly(events: Iterable[Event]) -> list[Step]:
 
 
 def order_briefly(steps: Sequence[Step]) -> list[Step]:
-    """Shorten the way of a log entry to one step for each stage, however many servers there are."""
+    """Shorten the way of a log entry to one step for each stage. A server that applies it late gets its own step."""
     sends = [event for event, _text in steps if isinstance(event, ev.Sent) and event.kind in ("append", "entries")]
     writer = sends[0].lane if sends else ""
     applications = [event for event, _text in steps if isinstance(event, ev.Applied)]
@@ -54,7 +85,7 @@ def order_briefly(steps: Sequence[Step]) -> list[Step]:
     if sends and sends[0].peer == STREAM:
         brief += [step for step in steps if step[0] in (sends[0], *receipts[:1])]
     elif sends:
-        names = _names(event.peer for event in sends if event.lane == writer)
+        names = _names(event.peer for event in _bursts(sends)[0] if event.lane == writer)
         brief.append((sends[0], _("{who} adds the entry to its log, and sends it to {names}", who=writer, names=names)))
         if receipts:
             names = _names(event.peer for event in receipts)
@@ -64,9 +95,40 @@ def order_briefly(steps: Sequence[Step]) -> list[Step]:
     if replies:
         receiver = _("the client") if replies[0].peer == CLIENTS else _("the broker")
         brief.append((replies[0], _("{who} sends the ✓ to {peer}", who=replies[0].lane, peer=receiver)))
-    if others := [event for event in applications if event.name != writer]:
+    first_applications: dict[str, ev.Applied] = {}  # a server may apply the entry again after a restart
+    for application in applications:
+        first_applications.setdefault(application.name, application)
+    for others in _bursts(event for event in first_applications.values() if event.name != writer):
         brief.append((others[-1], _("the entry is applied at {names}", names=_names(event.name for event in others))))
     return sorted(brief, key=lambda step: step[0].time)
+
+
+def _bursts(events: Iterable[_EventT]) -> list[list[_EventT]]:
+    """Group the events, which are in order of time, into those that may share a step."""
+    bursts: list[list[_EventT]] = []
+    for event in events:
+        if not bursts or event.time - bursts[-1][0].time > _ONE_STEP_SECONDS:
+            bursts.append([])
+        bursts[-1].append(event)
+    return bursts
+
+
+def _with_causes(steps: Sequence[Step], causes: Sequence[Step]) -> list[Step]:
+    shown = [event for event, _text in steps]
+    return sorted([*(cause for cause in causes if cause[0] not in shown), *steps], key=lambda step: step[0].time)
+
+
+def _lasting_stops(journal: Sequence[Event]) -> list[Event]:
+    """Return the kills and pauses of the servers that have not run since."""
+    servers = {event.name for event in journal if isinstance(event, ev.RoleChanged)}
+    stops: dict[str, Event] = {}
+    for event in journal:
+        match event:
+            case ev.FaultChanged(fault="kill" | "pause", on=True, target=name) if name in servers:
+                stops[name] = event
+            case ev.FaultChanged(fault="pause", on=False, target=name) | ev.RoleStarted(name=name):
+                stops.pop(name, None)
+    return list(stops.values())
 
 
 def _causes(events: Sequence[Event]) -> list[Step]:

@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from coreto.cli.teaching.tour import verdict_lines
+from coreto.teaching.scenarios.evidence import RuleResult, ScenarioReport
 from coreto.teaching.tour.chapters import Narrator, correction_sentence
 from tests.support.program import run
 
@@ -65,3 +67,12 @@ def test_tour_pauses_after_each_text_except_in_fast_mode(monkeypatch):
 )
 def test_sentence_about_the_clocks_says_what_they_show(offsets, words):
     assert words in correction_sentence({f"s{number}": (offset, 0.001) for number, offset in enumerate(offsets)})
+
+
+def test_terminal_gets_the_passed_checks_in_one_line():
+    rules = RuleResult("stored", "hold", (), 0), RuleResult("once", "break", (), 0)
+    report = ScenarioReport("tour", "unknown", "valid", 1.0, rules)
+    passed, *rest = verdict_lines(report, is_terminal=False)
+    assert passed.startswith("ok   stored")
+    assert rest[0].startswith("FAIL once")
+    assert verdict_lines(report, is_terminal=True) == ["Checks passed: 1 of 2.", *rest]

@@ -6,14 +6,25 @@ from pathlib import Path
 import pytest
 
 from coreto.journal.entry_lookup import events_about_entry
-from coreto.journal.events import Applied, LogChanged, Received, RoleChanged, Sent, TimerSet
+from coreto.journal.events import (
+    Applied,
+    ClockSet,
+    FaultChanged,
+    LogChanged,
+    Received,
+    RoleChanged,
+    RoleStarted,
+    Sent,
+    Suspected,
+    TimerSet,
+)
 from coreto.output.render import render
 from coreto.prompt.commands.cluster import brief_table
 from coreto.simulator.run import run as run_seed
 from coreto.simulator.script import Run, parse
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
-from coreto.views.why_briefly import election_briefly, order_briefly, steps_briefly
+from coreto.views.why_briefly import clock_briefly, election_briefly, history_briefly, order_briefly, steps_briefly
 
 ROOT = Path(__file__).parents[3]
 ROWS, COLUMNS = 21, 80
@@ -50,7 +61,11 @@ def test_every_explanation_of_a_run_with_five_servers_fits_one_screen_in_plain_w
             for title, chain in (why_clock(events), *(why_down(events, f"s{n}", "running") for n in range(1, 6))):
                 shown(title, steps_briefly(chain))
             title, steps = why_order(entry_events, 5)
-            assert 2 <= len(order_briefly(steps)) <= 5
+            brief = [event for event, _text in order_briefly(steps)]
+            appliers = [event.name for event in brief if isinstance(event, Applied)]
+            assert len(brief) >= 2
+            assert len(brief) - len(appliers) <= 3
+            assert len(appliers) == len(set(appliers))
             shown(title, order_briefly(steps))
 
 
@@ -74,3 +89,54 @@ def test_readme_shows_the_real_answer_after_the_coordinator_is_killed(language, 
         answer = shown(title, election_briefly(chain))
     transcript = (ROOT / page).read_text("utf-8").partition("> /why coordinator\n")[2].partition("```")[0]
     assert shape(transcript.splitlines()) == shape(answer)
+
+
+def timed(steps):
+    return [(event.time, text) for event, text in steps]
+
+
+def fault(time, name, target, **fields):
+    return FaultChanged(role="cluster", time=time, fault=name, target=target, **fields)
+
+
+def test_servers_share_a_row_only_if_they_share_its_time():
+    peers = ((1.0, "s1"), (1.0, "s4"), (7.0, "s3"))
+    sends = [Sent(role="server", lane="s2", time=time, peer=name, kind="append") for time, name in peers]
+    applications = [Applied(role="server", name=name, time=time + 0.5, first=1, entries=()) for time, name in peers]
+    assert timed(order_briefly([(event, "") for event in (*sends, *applications)])) == [
+        (1.0, "s2 adds the entry to its log, and sends it to s1, s4"),
+        (1.5, "the entry is applied at s1, s4"),
+        (7.5, "the entry is applied at s3"),
+    ]
+
+
+def test_one_skew_is_one_row():
+    skew = fault(1.0, "skew", "s1", amount=5.0)
+    echo, by_hand = (ClockSet(role="server", name="s1", seconds=5.0, by=by) for by in ("", "10.0.0.5"))
+    assert [event for event, _text in clock_briefly([skew, echo, by_hand])] == [skew, by_hand]
+
+
+def test_missing_coordinator_is_explained_with_every_server_that_is_stopped():
+    journal = [
+        RoleChanged(role="server", name="s1", state="follower", epoch=1, reason="heard_coordinator", coordinator="s3"),
+        RoleChanged(role="server", name="s3", state="coordinator", epoch=1, reason="established"),
+        kill := fault(2.0, "kill", "s1"),
+        fault(3.0, "kill", "proxy"),
+        pause := fault(9.0, "pause", "s3"),
+    ]
+    for later, causes in (([], [kill, pause]), ([RoleStarted(role="server", name="s1", time=10.0)], [pause])):
+        events = [*journal, *later]
+        assert [event for event, _text in election_briefly(why_coordinator(events)[1], events)] == causes
+
+
+def test_suspicion_is_explained_by_its_partition_after_the_network_is_healed():
+    cuts = [
+        fault(time, "cut", target, source=source, on=on)
+        for time, on in ((1.0, True), (3.0, False))
+        for source, target in (("s1", "s2"), ("s2", "s1"))
+    ]
+    journal = [*cuts[:2], Suspected(role="server", name="s1", suspect="s2", reason="link_broken", time=2.0), *cuts[2:]]
+    assert timed(history_briefly(why_down(journal, "s2", "running")[1], journal)) == [
+        (1.0, "somebody cuts the network between s1 and s2"),
+        (2.0, "s1 suspects s2: its connection was lost"),
+    ]

@@ -8,6 +8,8 @@ import os
 import sys
 from pathlib import Path
 
+import msgspec
+
 from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import CommandError
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines, run_for_page
@@ -44,8 +46,18 @@ def run_tour(options: argparse.Namespace) -> int:
     if options.json:
         show_data(report_data(report))
     else:
-        show_lines(["", *report_lines(report)])
+        show_lines(["", *verdict_lines(report, is_terminal=sys.stdout.isatty())])
     return STATUSES[report.verdict]
+
+
+def verdict_lines(report: ScenarioReport, *, is_terminal: bool) -> list[str]:
+    """Return the report. At a terminal the passed checks take one line, so that the last chapter stays in view."""
+    if not is_terminal or not report.rules:
+        return list(report_lines(report))
+    failed = tuple(rule for rule in report.rules if not rule.passed)
+    total = len(report.rules)
+    summary = _("Checks passed: {count} of {total}.", count=total - len(failed), total=total)
+    return [summary, *report_lines(msgspec.structs.replace(report, rules=failed))]
 
 
 def _give_tour(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:

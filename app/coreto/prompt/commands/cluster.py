@@ -414,15 +414,16 @@ def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Eve
     rest = rest.strip()
     from coreto.prompt.cluster.explanations import explain_coordinator, explain_role
     from coreto.views.why import why_clock
-    from coreto.views.why_briefly import election_briefly, steps_briefly
+    from coreto.views.why_briefly import clock_briefly, election_briefly, history_briefly
 
     if topic == "coordinator" and not rest:
         title, chain = explain_coordinator(session)
         steps = _without_middle([(event, describe_event(event)) for event in chain])
-        return _event_table(title, steps), election_briefly(chain)
+        return _event_table(title, steps), election_briefly(chain, journal.events())
     if (topic == "clock" and not rest) or (topic == "down" and rest):
         title, chain = explain_role(session, rest) if rest else why_clock(journal.events())
-        return _event_table(title, ((event, describe_event(event)) for event in chain)), steps_briefly(chain)
+        main_steps = history_briefly(chain, journal.events()) if rest else clock_briefly(chain)
+        return _event_table(title, ((event, describe_event(event)) for event in chain)), main_steps
     if topic == "order" and (index := whole_number(rest, INDEX_MAX)):
         return _why_order(journal, index)
     if topic == "last" and not rest:
@@ -438,8 +439,7 @@ def _why_order(journal: JournalClient, index: int) -> tuple[Rows, list[tuple[Eve
     title, steps = why_order(journal.events(index=index), index)
     if not steps:
         hint = _(
-            "The journal may have dropped older messages, or may not record messages at all: to keep all of them, "
-            "start `coreto up` with --journal FILE."
+            "Either the entry does not exist, or its messages were not kept (`coreto up --journal FILE` keeps all)."
         )
         title = f"{title} {hint}"
     return _event_table(title, steps), order_briefly(steps)
@@ -487,10 +487,7 @@ def _index_of_late_message(session: ChatSession) -> int:
         if (message.user, message.message) == (session.user, text) and message.index > previous_index:
             return message.index
     raise ChatError(
-        _(
-            "Your last message, '{text}', has no ✓: it was refused, or is not confirmed yet. To see why, type /status.",
-            text=excerpt(text),
-        )
+        _("Your last message, '{text}', has no ✓: it was refused, or is not confirmed yet.", text=excerpt(text))
     )
 
 
