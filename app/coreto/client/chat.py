@@ -149,7 +149,8 @@ class NetworkChat(Client):
         for client in (self, self._poll_client, self.background, self._admin):
             client.is_command_line = is_command_line
             client.serves_chat = True  # the user is at a prompt or a browser tab, and is not writing a script
-            client.lists_all_conversations = False  # a prompt or a tab subscribes to each of them
+            # `places` returns only the conversations that fit into one reply: a prompt or a tab subscribes to each.
+            client.lists_all_conversations = False
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
 
         # What shortens the waits after a failure.
@@ -178,6 +179,7 @@ class NetworkChat(Client):
 
     def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
         """Also remember a timeout, for `_request_timeout`."""
+        # The codes with which a request ends if the cluster has not served it in time.
         if result.code in ("silence", "unknown", "no_coordinator"):
             self._timed_out_at = time.monotonic()
         return super()._data_or_raise(driver, result, is_write=is_write)
@@ -198,11 +200,13 @@ class NetworkChat(Client):
         """Return the live servers: those on the reference's list, and the others that answer. If the reference is down,
         ask the servers in the directory instead. If none of those answers either, raise `UnreachableError`, or return
         an empty list if the reference was skipped (`REFERENCE_RETRY_SECONDS`)."""
+        # The reference has failed a moment ago: do not wait for it again.
         if time.monotonic() < self._skips_reference_until:
             return _as_rows(self.directory.ask_servers(self._context))
         try:
             rows = self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
         except UnreachableError:
+            # The reference is down. The broker's address is a further way to reach a server, which names the others.
             live_servers = self.directory.ask_servers(self._context, [self._current_broker])
             if not live_servers:
                 raise
@@ -212,6 +216,7 @@ class NetworkChat(Client):
         is_coreto_cluster = bool(self.directory.servers)
         if not rows and is_coreto_cluster:  # the reference may be cut off from all servers
             return _as_rows(self.directory.ask_servers(self._context, [self._current_broker]))
+        # The reference has answered. Add the live servers that it does not list; usually there are none.
         listed_servers = read_list(rows)
         if unlisted_servers := self.directory.ask_unlisted(self._context, listed_servers):
             return _as_rows(sorted([*listed_servers, *unlisted_servers], key=lambda server: server.rank))
@@ -440,7 +445,8 @@ class NetworkChat(Client):
         self._inbox.on_arrival[self._reader_id] = wake
 
     def received(self) -> list[Received]:
-        """Return the messages that have arrived since the previous call, without waiting."""
+        """Like `arrivals`, but return only the messages. Both take from one queue, so use only one of the two. Here the
+        subscription to a removed channel goes on, with the next channel of that name."""
         return self._inbox.received(self._reader_id)
 
     def close(self) -> None:

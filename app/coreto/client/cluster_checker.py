@@ -96,7 +96,9 @@ class ClusterChecker:
         self._reused = set(self._sockets)
         self._offset = None
         self._reply = {}
+        # `allowance`: extra seconds for a slow network.
         proxy_deadline = time.monotonic() + PROXY_SECONDS + self._directory.round_trips.allowance
+        # Trusted: we have probed it before, it answered the previous check, and the subscriber is connected now.
         is_proxy_trusted = self._probed_at > -math.inf and check.had_proxy and has_proxy() is True
         awaited_probe = self._probe_proxy(proxy, is_trusted=is_proxy_trusted) if proxy.startswith("tcp:") else None
         if awaited_probe is not None:
@@ -105,6 +107,7 @@ class ClusterChecker:
             while True:
                 cancellation.check(self._token)
                 now = time.monotonic()
+                # None means "not known yet". At the deadline it becomes False.
                 check.has_proxy = bool(has_proxy()) if now >= proxy_deadline else has_proxy()
                 for question in check.tick(now):
                     addressed = question._replace(address=question.address or addresses[question.target])
@@ -118,8 +121,10 @@ class ClusterChecker:
             if awaited_probe is not None:
                 self._close_probe()
             for question in list(self._sockets):
+                # Keep a socket only if no late reply can arrive on it, and this check has used it.
                 if self._unanswered[question] or question not in asked:
                     self._close(question)
+        # A server has sent a list of servers, and it differs from the one that we have.
         if check.server_list not in (None, self._directory.latest):
             assert check.server_list is not None
             self._directory.learn(check.server_list, broker)
@@ -164,6 +169,7 @@ class ClusterChecker:
                 return
             self._sockets[question] = socket
         service = "list" if question.target == REFERENCE else "status"
+        # Only the coordinator answers a "linear" request, once a majority has confirmed it.
         data: dict[str, Any] = {"level": "linear", SERVER_LIST_KEY: True} if question.is_linear else {}
         if question.is_ping:
             data = {"level": PING_LEVEL}

@@ -59,6 +59,7 @@ class Directory:
     @classmethod
     def of_servers(cls, servers: dict[str, str]) -> Self:
         """Return a directory that begins with these addresses of servers, by name."""
+        # The cluster's id is empty, because no server has sent this list.
         directory = cls(ServerList("", "", servers))
         directory.own_servers = servers
         return directory
@@ -97,11 +98,12 @@ class Directory:
 
         `seeds`: further addresses at which a server or a broker of the cluster may listen.
         """
-        # Each reply may name servers that we did not know. Those are asked in the next round.
+        # The seeds only supply lists of servers. One that is a server is asked again below, at its listed address.
         for reply in self._ask_status(context, seeds):
             self._store_server_list(reply)
         asked_addresses: set[str] = set()
         live_servers: dict[str, ListedServer] = {}
+        # Each reply may name servers that we did not know. Those are asked in the next round.
         for _round in range(ROUNDS_MAX):
             addresses = sorted(set(self.servers.values()) - asked_addresses)
             asked_addresses.update(addresses)
@@ -119,6 +121,7 @@ class Directory:
         names_by_address = {address: name for name, address in self.servers.items() if name not in listed_names}
         timeout_ms = self.extended_timeout_ms(UNLISTED_TIMEOUT_MS)
         addresses = listening(list(names_by_address), timeout_ms)
+        # `ask_each` takes `ListedServer`s. Rank and coordinator are placeholders until the replies tell them.
         servers = [ListedServer(names_by_address[address], 0, address, coordinator=False) for address in addresses]
         return [
             ListedServer(reply.server.name, reply.get("rank"), reply.server.address, _is_coordinator(reply))
@@ -182,6 +185,7 @@ def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_n
     """Connect to all addresses at once, each in a thread. Return the seconds that each one took to accept, and leave
     out those that did not. For `allow_slow_network`, see `listening`."""
     timeout = timeout_ms / 1000
+    # `probe_timeout` limits each thread's connection, and `first_timeout` our wait for the first result.
     probe_timeout = timeout + SILENT_SECONDS if allow_slow_network else timeout
     first_timeout = max(timeout, SILENT_SECONDS) if allow_slow_network else timeout
     results: queue.Queue[_ProbeResult] = queue.Queue()
@@ -211,6 +215,7 @@ class _ProbeResult(NamedTuple):
 
 
 def _probe(address: str, timeout: float, results: queue.Queue[_ProbeResult]) -> None:
+    """Put the time that a TCP connection takes into `results`. An address that is not TCP always succeeds."""
     started_at = time.monotonic()
     try:
         if address.startswith("tcp:"):

@@ -126,7 +126,8 @@ class FetchPlan:
         """Yield the fetches to send now: at most one of each kind.
 
         A topic needs a routine fetch if it has not been complete since `tail_poll_at`, a time that the caller advances
-        at regular intervals. But if a `poll` still lacks some topics, the routine fetch asks for those instead.
+        at regular intervals. Despite its name, it is unrelated to `poll`. If a `poll` still lacks some topics, the
+        routine fetch asks for those instead.
         """
         self.deadline = math.inf
         if not self._is_due(self._paused_until, now):
@@ -137,6 +138,7 @@ class FetchPlan:
             if self._urgent_fetch is not None:
                 yield self._urgent_fetch
         if self._routine_fetch is None and self._has_room() and not self._asks_about_all(self._urgent_fetch):
+            # `complete_at`: when the latest fetch was sent that left the topic complete.
             stale_readers = polled_readers or [reader for reader in self.readers if reader.complete_at < tail_poll_at]
             self._routine_fetch = self._due_routine_fetch(now, stale_readers)
             if self._routine_fetch is not None:
@@ -152,6 +154,7 @@ class FetchPlan:
         state.index = max(state.index, first_page.index)
         if len(fetch.readers) > 1:
             state.reads_others = other_pages is not None
+        # `served_in` is the latest fetch in which a topic was first or got messages. `_plan` puts the lowest in front.
         fetch.readers[0].served_in = fetch.number
         pages = [first_page, *(other_pages or ())]
         unread_before = len(state.unread)
@@ -159,9 +162,12 @@ class FetchPlan:
             if page is None or self._take_page(reader, page, fetch.number):
                 reader.on_complete(fetch.number, fetch.sent_at, first_page.index, is_linear=fetch.is_linear)
             else:
+                # The topic has news until a fetch with a later number leaves it complete.
                 reader.fall_behind(state.fetch_count)
         # These topics got no page, because the server has ignored `others`.
         for reader in fetch.readers[len(pages) :]:
+            # `first_page.index` is how far the server has applied the log; `complete_index` is the same for the latest
+            # reply that left this topic complete.
             if 0 < first_page.index <= reader.complete_index:  # the log has not grown, so no topic has
                 reader.on_complete(fetch.number, fetch.sent_at, first_page.index, is_linear=fetch.is_linear)
         if fetch.is_urgent:
@@ -182,7 +188,7 @@ class FetchPlan:
 
     def pause(self, now: float) -> None:
         """Send nothing for a moment, because the cluster does not serve requests."""
-        self._paused_until = now + POLL_INTERVAL
+        self._paused_until = now + POLL_INTERVAL  # just an interval; unrelated to the polls of the header
 
     def remove(self, reader: TopicReader) -> None:
         self._state.cursors.remove(reader.cursor)
@@ -191,6 +197,8 @@ class FetchPlan:
     def _incomplete_readers(self, poll: Call) -> list[TopicReader]:
         """Return the topics that must be fetched before a poll may report that there is no message: those that are
         complete neither by a fetch that left after the call began, nor by one within `REMOTE_STALENESS` before it."""
+        # `complete_in` is the number of the latest fetch that left a topic complete, and `complete_at` when it was
+        # sent. On a local cluster only the number counts.
         fresh_since = math.inf if self._is_local else poll.time - REMOTE_STALENESS * self.fetches_per_round
         return [
             reader
@@ -205,6 +213,7 @@ class FetchPlan:
             return None
         # After a hint, read from the coordinator. A follower learns of the commit a moment later, and might not return
         # the announced message yet.
+        # (`hint_index` is the log index of an announced message that has not been fetched, or 0.)
         is_linear = any(reader.hint_index for reader in wanted)
         if self._is_local:
             return self._plan(wanted, [], now, is_urgent=True, is_linear=is_linear)
@@ -239,6 +248,7 @@ class FetchPlan:
         return now >= time
 
     def _has_room(self) -> bool:
+        """Whether one more full page would stay within `MESSAGES_AHEAD_MAX`."""
         under_way = (self._urgent_fetch is not None) + (self._routine_fetch is not None)
         return len(self._state.unread) + (under_way + 1) * HISTORY_ROWS_MAX <= MESSAGES_AHEAD_MAX
 
@@ -246,6 +256,8 @@ class FetchPlan:
         return fetch is not None and len(fetch.readers) >= len(self.readers) and self.fetches_per_round == 1
 
     def _urgent_pace(self, message_count: int) -> float:
+        """Return the seconds from an urgent fetch to the next. On a local cluster they are for a round of all topics,
+        so they are divided if each topic needs a fetch of its own."""
         if not self._is_local:
             return FETCH_PACE
         return min(FETCH_PACE, LOCAL_PACE * max(1, message_count)) / self.fetches_per_round

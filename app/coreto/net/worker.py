@@ -83,6 +83,8 @@ class Worker:
         self._number = next(_worker_numbers)
         self._context = context
         self.turn_taker = TurnTaker()
+        """Makes the roles of one process run their turns one after another, to save time (see `net.turn_lock`).
+        While it is `suspended`, the others may run."""
         self._selector = Selector(self.turn_taker)
         self._spin_guard = SpinGuard()
         self.turns = 0
@@ -154,7 +156,7 @@ class Worker:
 
     def send_command(self, message: bytes) -> None:
         """Send a command to the thread, if it runs. Raise `OverloadedError` if its queue is full."""
-        if seeded_delays.is_on:
+        if seeded_delays.is_on:  # only in tests, which delay threads to provoke rare orders of events
             seeded_delays.delay(seeded_delays.COMMAND)
         with self._control_lock:
             if self._control is None or self._is_closing:
@@ -273,7 +275,9 @@ class Worker:
         limits = default_limits(addresses, int(socket.maxmsgsize))
         limiter = ConnectionLimiter(self._context, socket, limits, is_open=has_open_address(addresses))
         self._limiters[socket] = limiter
+        # The limiter's `monitor` is a socket on which ZeroMQ reports new and closed connections.
         self._selector.add(limiter.monitor, reports_sends=True)
+        # Where a full queue can make libzmq abort the process, slow a fast sender down in TCP instead.
         if socket.rcvhwm and not is_queue_limit_safe():
             self._selector.add_throttle(socket, TcpThrottle(socket, addresses))
         return limiter
@@ -307,8 +311,9 @@ class Worker:
         self.drop(link.socket)
 
     def fill_backlogs(self, seconds: float = 0.0) -> None:
-        """Keep the messages that have arrived, or arrive within `seconds`, for later calls of `receive`. A role must
-        call this while it leaves a socket unread (see `net.backlog`)."""
+        """Move the messages that have arrived, or arrive within `seconds`, out of ZeroMQ's queues into *backlogs*, from
+        which `receive` returns them later. A role must call this while it leaves a socket unread (see
+        `net.backlog`)."""
         self._selector.fill_backlogs(seconds)
 
     def abort(self) -> NoReturn:
@@ -396,6 +401,8 @@ class Worker:
                 deadline = limiter.next_measurement_at
         if self.faults.was_used:
             deadline = min([deadline, *(link.deadline() for link in self._links)])
+        # If the latest turns had work due but did none, sleep briefly instead of using a whole core.
+        # `RECEIVED.messages` counts the messages read, which shows progress.
         if pause := self._spin_guard.pause(now, deadline, RECEIVED.messages, had_input=had_input):
             self.pauses += 1
             self.turn_taker.end()

@@ -130,7 +130,8 @@ class ChatSession:
         """The possible meanings of the previous line, while the prompt asks which user it names (see
         `interpreter.spaced_names`)."""
         self.postponed_login = ""
-        """The user whose login has failed because the cluster could not store it."""
+        """The user to log in later (`take_postponed_login`): the cluster could not store the login, or the teacher has
+        just granted the name."""
         self.queued_commands: deque[str] = deque()
         """Commands that the prompt executes for the user after the current one."""
         self.shown_messages: deque[ChatMessage] = deque(maxlen=SHOWN_MESSAGES_MAX)
@@ -233,7 +234,8 @@ class ChatSession:
         return self.user
 
     def take_postponed_login(self) -> str:
-        """Return the command that repeats a failed login, once the cluster has a coordinator."""
+        """Return the command for `postponed_login`, and forget that. Return an empty string if there is none, if
+        somebody is logged in, or while the cluster cannot store writes."""
         can_write = self.cluster.coordinator and self.cluster.state.broker != "refuses"
         if self.user or not self.postponed_login or not can_write:
             return ""
@@ -274,6 +276,7 @@ class ChatSession:
 
     def enter(self, conversation: str, limit: int) -> Scan[HistoryRow]:
         """Subscribe to a channel or direct chat, open it, and return its latest `limit` messages."""
+        # Until this is cleared, new messages of the conversation are held back, so that they appear after its history.
         self.arrivals.entering = conversation
         try:
             scan = self._subscribe_and_read(conversation, limit)
@@ -388,7 +391,7 @@ class ChatSession:
             self.open_conversation = joined[0] if joined else ""
 
     def follows(self, topic: str, *, direct: bool) -> bool:
-        """Whether this prompt is subscribed to a conversation."""
+        """Whether this prompt is subscribed to a topic. The topic of a `direct` message is its receiver."""
         return topic == self.user if direct else topic in self.known_names.joined
 
     # Known names, and the state of the cluster.
@@ -476,6 +479,7 @@ class ChatSession:
     # Conversations.
 
     def _subscribe_and_read(self, conversation: str, limit: int) -> Scan[HistoryRow]:
+        """Return the latest messages. A direct chat needs no subscription of its own: `set_user` has one for all."""
         if conversation.startswith("@"):
             scan = scan_latest(partial(self.direct_history, conversation[1:]), limit, self.ignored)
             self.arrivals.begin(conversation, index=scan.last_index)
@@ -486,8 +490,10 @@ class ChatSession:
         """Read the latest messages of a channel and subscribe to all that follow, so that no message is missed."""
         history = self._last_messages(channel, limit)
         scan = history or Scan(scanned=(), visible=())
+        # `scanned` includes the messages of ignored users, and `visible` does not.
         last_seq = max((row.seq or 0 for row in scan.scanned), default=0)
         self.arrivals.begin(channel, index=scan.last_index, seq=last_seq)
+        # Without a history there is no number to go on from, so only new messages are received.
         self.chat.follow(channel, after=None if history is None else last_seq)
         for row in scan.scanned:
             self.active_users.record_message(row.user, row.time)
@@ -521,6 +527,7 @@ class ChatSession:
         self.open_conversation = conversation
 
     def _leave_direct_chats(self) -> None:
+        """Prepare for another user: leave the direct chats, and drop all unread counts. The channels stay joined."""
         for conversation in self.known_names.joined:
             if conversation.startswith("@"):
                 self.leave(conversation)

@@ -1,5 +1,8 @@
 """Connects one running server to the NATS stream that holds its log. `nats_api` explains streams and bookmarks.
 
+Here a *message* is one record of the stream, with batches of log entries; its `seq` counts those records, not entries.
+"The server" is Coreto's, and never a NATS server.
+
 The client library of NATS needs an event loop, so it runs in a separate thread, which has three tasks:
 
 - Append the server's entries to the stream.
@@ -155,6 +158,7 @@ class StreamLink:
                 await api.close(connection)
 
     async def _connect(self) -> Client:
+        # -1: the library never stops trying to reconnect.
         options = {"max_reconnect_attempts": -1, "reconnect_time_wait": RETRY_SECONDS, "ping_interval": PING_SECONDS}
         while True:
             try:
@@ -273,6 +277,7 @@ class StreamLink:
             seq_before = self._delivered_seq
             await asyncio.sleep(QUIET_SECONDS)
             was_quiet = self._delivered_seq == seq_before
+            # `suspected`: a problem was seen, though it may not have lasted long enough to be reported.
             if was_quiet or self._problems.suspected:
                 await self._check_stream(to_server)
             else:  # messages arrive, so the stream works
@@ -295,6 +300,8 @@ class StreamLink:
         if connection is None or not connection.is_connected:
             return api.explain_no_connection(self._urls, self._errors.latest)
         batches = api.batches_of(self._last_body)
+        # The bookmark is the last delivered message, with the chain hash at its end. Before the first delivery, or if
+        # that message cannot be read, use the bookmark from the start.
         bookmark = Bookmark(self._delivered_seq, batches[-1].chain) if batches else self._first_bookmark
         # Comparing contents costs a request, so repeat it only after a reconnect or a new message, or if in doubt.
         comparison = (connection, connection.stats["reconnects"], bookmark)

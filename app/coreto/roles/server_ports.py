@@ -103,6 +103,7 @@ class ServerPorts:
         """Yield the peers' messages and the requests from the peer port. Questions about the first machine of a lab are
         answered here."""
         for frames in self._worker.receive(self._peer_socket, DRAIN_MAX):
+            # A ROUTER puts the *routing id*, its name for the sender's connection, in front of each message.
             connection = frames[0]
             if connection == self._teacher_connection:
                 self._worker.send(self._peer_socket, (connection, self.on_teacher(frames[-1])))
@@ -115,7 +116,7 @@ class ServerPorts:
                     continue
                 is_older_version = not has_proof(connection)
                 self.on_unproven(message.sender, is_older_version)
-            elif self._client_socket is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:  # only asked with a key
+            elif self._client_socket is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:  # if the cluster has a key
                 self._worker.send(self._peer_socket, (connection, self.describe_first_machine()))
                 continue
             yield split_request(frames, self._dialect)  # also an unproven peer's message, so that it gets an error
@@ -135,7 +136,7 @@ class ServerPorts:
         `source`: the address of the client's computer, or `TEACHER` for the user who runs the cluster.
         `is_trusted`: whether the sender has the cluster's key, or the cluster has none.
         """
-        if self._client_socket is None:
+        if self._client_socket is None:  # the cluster has no key
             connection = route[0]
             return connection, self._sources.of(connection), True
         if route[0] == _CLIENT_PORT_ROUTE:
@@ -181,7 +182,8 @@ class ServerPorts:
                     self._teacher_connection = routing_id.bytes
 
     def _is_proven(self, connection: bytes) -> bool:
-        """Whether a connection may send peer messages."""
+        """Whether a connection may send peer messages. With a cluster key all may: the port admits nobody without
+        it."""
         if self._required_owner is None or connection in self._proven_connections:
             return True
         if not self._required_owner.is_valid_peer_id(connection, self._bound_addresses):
@@ -193,8 +195,8 @@ class ServerPorts:
 
 
 def split_request(frames: Frames, dialect: Dialect | None) -> RoutedRequest:
-    """Return the route and the translated request. The request is empty, and so gets an error as its reply, if the
-    message is malformed or too long."""
+    """Return the route and the request, translated from `dialect` if there is one. The request is empty, and so gets an
+    error as its reply, if the message is malformed or too long."""
     try:
         route, raw = split(frames)
     except UnframedError as error:

@@ -168,7 +168,8 @@ class ServerSockets:
                 yield announcement
 
     def from_topic(self, topic: bytes) -> Iterator[bytes]:
-        """Yield the messages that have arrived on a topic. The first call subscribes to the topic."""
+        """Yield the messages that have arrived on a topic. The first call subscribes to the topic. This reads the same
+        socket as `announcements`, and each of the two drops the other's messages."""
         if self._subscriber is None:
             return
         if topic not in self._topics:
@@ -188,11 +189,13 @@ class ServerSockets:
 
     def to_broker(self, message: BackendMessage) -> None:
         if self._broker:
+            # `Ready` is the message with which a server offers itself to the broker.
             if self._proof_for_broker and isinstance(message, Ready):
                 message = msgspec.structs.replace(message, proof=self._proof_for_broker)
             self._broker.send(write_backend(message))
 
     def to_reference(self, request: Request, clock: int, timestamp: float) -> None:
+        """Send a request in the course protocol. Here and below, `clock` is the Lamport timestamp."""
         self._reference.send(DELIMITER, _course_request(request, clock, timestamp))
 
     def to_external_peer(self, address: str, request_id: int, request: Request, clock: int, timestamp: float) -> None:
@@ -296,4 +299,5 @@ def _course_request(request: Request, clock: int, timestamp: float) -> bytes:
     # Some external references expect this name.
     if "address" in fields:
         fields["addr"] = fields["address"]
+    # A request's msgspec tag is the name of its service.
     return write_request(str(request.__struct_config__.tag), fields, clock, timestamp)

@@ -38,6 +38,8 @@ LOG_SCHEMA = (
     "CREATE INDEX log_configs ON log (first) WHERE has_config",
     LOG_END,
 )
+"""In `log`, `first` is the log index of a batch's first entry, `count` the number of its entries, and `counter` and
+`replica` are its epoch. `has_config` marks a batch with a `Config`, an entry that sets the voters."""
 TAIL_ROWS = 64
 """Rows at the end of the log that every start verifies."""
 SCRUB_BYTES = 256 * 1024
@@ -100,6 +102,7 @@ class StoredLog:
         """Verify up to `limit` rows, beginning where the last call stopped. After the last row, continue with the first
         one. Raise `DamageError` if a row is damaged."""
         previous_batch = self._select_batch("WHERE first <= ? ORDER BY first DESC LIMIT 1", (self._last_scrubbed_row,))
+        # A `Boundary` is a place between two rows: the next log index, and the chain hash of all entries before it.
         start = Boundary(previous_batch.last + 1, previous_batch.chain) if previous_batch is not None else START
         rows: list[Row] = []
         size = 0
@@ -116,6 +119,7 @@ class StoredLog:
 
     def _tail_start(self) -> Boundary:
         """Return the position after the last intact row before the final `TAIL_ROWS` rows. Their check begins there."""
+        # In SQLite, `LIMIT -1` is no limit; `OFFSET` cannot stand without it.
         for row in self._select_rows("ORDER BY first DESC LIMIT -1 OFFSET ?", (TAIL_ROWS,)):
             batch = intact_batch(row)
             if batch is not None:
@@ -142,6 +146,7 @@ class StoredLog:
         Raise `DamageError` if a change affects a damaged row, or if a repair does not match the entries around it.
         """
         for repair in repairs:
+            # A change is a `Batch` to append, or a `TruncateFrom`: the log index from which entries are deleted.
             log_ends_here = TruncateFrom(repair.last + 1) in changes
             self._apply_repair(repair, is_last=log_ends_here)
         for change in changes:
@@ -248,6 +253,7 @@ class StoredLog:
         return self._select_row("ORDER BY first DESC LIMIT 1", ())
 
     def _intact_batch_at(self, index: int) -> Batch | None:
+        """Like `batch_at`, but return None for a damaged row instead of raising."""
         row = self._select_row("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
         batch = intact_batch(row) if row is not None else None
         return batch if batch is not None and index <= batch.last else None

@@ -6,6 +6,15 @@ time, on random numbers, or on the server.
 A log that an earlier release wrote must still produce the same state and the same state hash, which covers every `put`
 in order. So the order of the writes to the tables must never change, and a new rule applies only to commands that have
 a new class or a new flag, such as `uses_ids`. "Version" below means `wire.log.APPLY_VERSION`.
+
+That is why the code tests both a command's `kind` and its class. `wire.log` defines the subclasses of `Command`:
+
+    OldCommand       written by version 1, and applied by its rules
+    SourcedCommand   adds `machine`, the address of the sender's computer
+    MarkedCommand    a `SourcedCommand` that protects a name, or a message that is private or the teacher's
+    ChannelCommand   creates, changes or removes a channel; a plain `Command` creates one that has no creator
+    PlaceCommand     a user has joined, left or read a conversation
+    ModerateCommand  a decision of the teacher
 """
 
 from __future__ import annotations
@@ -111,6 +120,8 @@ class Chat:
         return outcome
 
     def _execute_other(self, index: int, entry: Entry, command: Command) -> Outcome:
+        # `uses_ids` marks a command that knows a channel by its id, the log index of its creation. The first such
+        # command moves the read positions that older ones stored under channel names (see `channels`).
         if isinstance(command, ChannelCommand | PlaceCommand) and command.uses_ids:
             begin_using_ids(self.tables)
         if command.kind == "login":
@@ -127,7 +138,7 @@ class Chat:
             return self._create_channel(index, entry, command)
         if isinstance(command, PlaceCommand):
             return self._store_read_position(index, command)
-        return self._store_message(index, "user", command)
+        return self._store_message(index, "user", command)  # only the kind "message", a direct one, is left
 
     # Messages.
 
@@ -147,6 +158,7 @@ class Chat:
         seq = int(last_seq) + 1
         tables.put("topics", topic_key, (seq, created, time))
         tables.put("messages", (self.messages_key(command.target), seq), (index,))  # the text stays in the log
+        # Also list a direct message under its two users, so that their chat can be read in both directions.
         if kind == "user":
             pair = sorted((command.user, command.target))
             tables.put("conversations", (*pair, index), (seq,))
@@ -167,6 +179,7 @@ class Chat:
             key = (command.user, place_key(self.tables, conversation))
         else:
             key = (command.user, conversation)
+        # Three log indexes: how far the user has read, when they joined (0 if they are not in it), and the last change.
         read_index, joined_index, _changed_index = self.tables.get("places", key) or (0, 0, 0)
         if command.joined is not None:
             joined_index = index if command.joined else 0
@@ -193,6 +206,7 @@ class Chat:
                 self.tables.put("channels", (user,), ChannelRow("", "", unique_messages_key(user, index)))
             topic = TopicRow(last_seq=0, created=index, time=entry.time)
         self.tables.put("topics", ("user", user), topic._replace(time=entry.time))
+        # In version 1, the outcome of a login has no count of messages.
         return succeeded(index, 0 if isinstance(command, OldCommand) else topic.last_seq)
 
     def _protect_name(self, index: int, entry: Entry, command: MarkedCommand) -> Outcome:
@@ -230,6 +244,8 @@ class Chat:
             rows = [row_for_muted_author(command, is_owner=self.owners.owned_at(command.target, command.number))]
         else:
             return refused("message_unknown", index)
+        # A refusal below leaves nothing half done: only decisions about names are refused there, and they have no rows
+        # here.
         for row in rows:
             self.tables.put(row.table, row.key, row.value)
         try:
@@ -272,6 +288,7 @@ class Chat:
         row = channel_row(self.tables, channel)
         if row.creator not in ("", user) and not command.by_teacher:
             return refused("not_creator", index)
+        # Without this flag, whoever changes a channel that has no creator becomes its creator.
         if not command.keeps_creator:
             row = row._replace(creator=user)
         if command.change == "topic":
@@ -298,6 +315,7 @@ class Chat:
             self.tables.put("topics", ("channel", new_name), topic_row)
             self.tables.put("channels", (new_name,), row)
         self.tables.put("topics", ("channel", channel), None)
+        # The old name keeps a row, which says that a channel had it, and what that channel was renamed to.
         self.tables.put("channels", (channel,), ChannelRow(creator="", topic_or_new_name=new_name, messages_key=""))
         self._update_identity(index, command, channel_id)
         return succeeded(index)

@@ -60,18 +60,19 @@ _HIDDEN_UNTIL = "hidden_until"
 
 
 def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> Iterator[TableWrite]:
-    """Yield the rows of the table `moderation` that a decision changes."""
+    """Yield the rows of the table `moderation` that a decision changes; a value of None deletes the row. `index`: the
+    decision's place in the log. Decisions about names yield nothing (see `protected_names`)."""
     user = command.target
     match command.action:
-        case "close" if command.hides_newcomers:
+        case "close" if command.hides_newcomers:  # a repeated `close` keeps the log index of the first
             yield _row(_CLOSED, "", listed_until(tables) or index)
         case "close":  # a command from before version 10 of the log, which hides no newcomers
             yield _row(_CLOSED, "", 1)
         case "open":
             yield _row(_CLOSED, "", None)
-        case "slow":
+        case "slow":  # `number` is the seconds; 0 turns slow mode off
             yield _row(_SLOW, "", command.number or None)
-        case "mute":
+        case "mute":  # `text` is the computer to mute too, if the command names one
             yield _row(_MUTED, user, command.text or machine_of(tables, user))
         case "unmute":
             yield _row(_MUTED, user, None)
@@ -79,7 +80,7 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
                 yield _row(_MUTED_MACHINE, machine, None)
         case "hide" if user:
             yield _row(_HIDDEN_UNTIL, user, index)
-        case "hide":
+        case "hide":  # one message; `number` is its log index
             yield _row(_HIDDEN, str(command.number), 1)
 
 

@@ -66,6 +66,7 @@ class Owners:
         """Finds names that look like a protected one. Built when needed, and dropped when the owners change."""
         self._displaced_owners: dict[str, list[Owner]] = {}
         """The displaced owners of each admitted name, the original owner first. Stored in `earlier_owners`."""
+        # `earlier_owners` is not `former_owners`, which has the owner of a name at the time when it was freed.
         for (user, since), (code_hash, machine) in sorted(tables.resident("earlier_owners").items()):
             self._displaced_owners.setdefault(str(user), []).append(Owner(code_hash, int(since), machine))
         self.claims = NameRequests(tables)
@@ -80,7 +81,7 @@ class Owners:
         return user in self._owners and bool(self._owners[user].is_teacher)
 
     def owned_at(self, user: str, index: int) -> bool:
-        """Whether the name has an owner who had it already at this log index."""
+        """Whether the name's present owner had it before this log index."""
         return user in self._owners and self._owners[user].since < index
 
     def since(self, user: str) -> int:
@@ -111,6 +112,7 @@ class Owners:
         service = incoming.service
         if service not in USER_FIELDS:
             return  # this kind of request acts for no user
+        # `USER_FIELDS` says which field of each kind of request names the user who acts.
         user = getattr(incoming.request, USER_FIELDS[service])
         owner = self._owners.get(user)
         if owner is not None:
@@ -192,16 +194,17 @@ class Owners:
     def apply_decision(self, index: int, time: float, command: ModerateCommand) -> None:
         """Carry out a decision of the teacher, if it is about names. Raise `RefusalError` if it is not possible."""
         user = command.target
+        # `command.text` is the hash of the new code for "code", and `command.number` the claim's digits for "confirm".
         if command.action == "code" and user in self._owners:
             self._confirm(user, command.text)
-        elif command.action == "code":
+        elif command.action == "code":  # the name is unprotected, so the teacher's code protects it
             self._set_owner(user, Owner(command.text, index))
         elif command.action == "confirm":
             claim = self.claims.find(user, command.number, time)
             if claim is None:
                 raise RefusalError("request_unknown")
             self._confirm(user, claim.code_hash)
-        elif command.action == "admit":
+        elif command.action == "admit":  # names no user: it grants every open claim that is not contested
             for claim in self.claims.uncontested(time):
                 self._admit(index, claim)
         elif command.action == "free" and user in self._owners:

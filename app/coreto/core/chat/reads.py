@@ -6,6 +6,9 @@ A text that a reader may not see is replaced with a note.
 `users` and `channels` list names, `history` returns a page of messages, and `places` lists a user's conversations with
 their unread counts. `search` has its own module. A channel's id is the log index of its creation (`created`), and stays
 the same when the channel is renamed.
+
+"Topic" has two senses here. A `TopicRow`, in the table `topics`, is a channel or a user as the address of messages.
+`topic` and `topics` in a reply are the lines that describe channels.
 """
 
 from __future__ import annotations
@@ -69,6 +72,7 @@ def answer_read(
     if isinstance(request, History) and request.channel:
         # A "linear" (linearizable) read sees every committed write.
         page = _channel_history(request, chat, log, catalogue, is_current=incoming.level == "linear")
+        # A page without `messages` is a refusal.
         if request.others and "messages" in page:
             page["others"] = _other_pages(request, page["messages"], chat, log, catalogue)
         return page
@@ -236,6 +240,7 @@ def is_past_the_end(request: object, chat: Chat) -> bool:
 
 def _current_channel_name(request: History, chat: Chat) -> str:
     """Return the current name of the channel that a request means, or an empty string if it was deleted."""
+    # `created` is the channel's id, if the client knows it. Without it, only the name can be used.
     if not request.created:
         return request.channel
     return identity_of(chat.tables, request.created, request.channel).name
@@ -335,6 +340,7 @@ def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalog
 def _locate_messages(request: History, chat: Chat) -> list[MessageLocation]:
     """Return one message more than the request's limit, if there are that many. Without `after`, the client wants the
     last ones, so the newest comes first."""
+    # The chat of two users is keyed by log index, so there `after` and `before` are log indexes, and elsewhere seqs.
     if request.peer:
         rows = _scan_page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         return [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
@@ -373,6 +379,7 @@ def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: 
 
 
 def _author(message: dict[str, Any]) -> str:
+    """Return who wrote a message: a direct one has that in `src`, and one in a channel in `user`."""
     return str(message.get("src") or message["user"])
 
 
@@ -390,6 +397,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
     positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
     all_read_until = positions.pop("", ReadPosition()).read
+    # `read`, `joined` and `changed` are log indexes; `joined` is 0 for a conversation that the user is not in.
     by_recency = sorted(positions, key=lambda name: (positions[name].joined, positions[name].changed), reverse=True)
     if request.only:
         by_recency = [name for name in by_recency if name in request.only]
@@ -458,6 +466,7 @@ class _UnreadFinder:
     def unread_in(self, topic: str, read_until: int) -> list[dict[str, Any]]:
         """Return the messages of other users after the log index `read_until`, the oldest first."""
         unread = []
+        # When the skips are used up, an ignored message takes `room` like any other, but is still not returned.
         room = UNREAD_MAX
         for message in _load_messages(self._newest_first(topic, read_until), self._log):
             author = _author(message)

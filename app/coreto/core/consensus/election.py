@@ -43,6 +43,7 @@ class Election:
         self._outbox = context.outbox
         self._settings = context.settings
         self._backoff = context.timeouts
+        """Its `factor` stretches timeouts: 1 as a rule, and 2, 4, ... after replies have come too late."""
         self._reports = Reports(context)
         self.failure_detector = FailureDetector(context, random, self._count_higher_ranks)
         self.readiness = Readiness(context.settings)
@@ -94,6 +95,7 @@ class Election:
 
     def deadline(self) -> float:
         """Return the time at which `tick` must be called next."""
+        # Before `start`, the only timer is that of the HELLO.
         if not self.readiness.hello_accepted:
             return self.readiness.hello_deadline
         if self.is_pre_voting:
@@ -133,6 +135,7 @@ class Election:
         for voter in self._log.config.voters:
             if voter.replica != self._me:
                 self._outbox.send(voter.replica, pre_vote)
+        # We are the only voter, so no reply will come.
         if len(self._log.config.voters) == 1:
             self._end_round(now)
 
@@ -143,6 +146,7 @@ class Election:
         if reply.round != self._round.number or self._round.state is RoundState.ENDED:
             return
         self._round.replies[reply.sender] = reply
+        # A test for a subset: every voter is either this server or has replied.
         if self._log.voters <= {self._me, *self._round.replies}:
             self._end_round(now)
         elif self._round.state is RoundState.NO_MAJORITY and self._majority_has_replied():
@@ -156,10 +160,12 @@ class Election:
             self._round.deadline = now + self._settings.call_round
             return
         reached_majority = self._majority_has_replied()
+        # Unlike ENDED, NO_MAJORITY still accepts late replies (see `on_pre_vote_reply`).
         self._round.state = RoundState.ENDED if reached_majority else RoundState.NO_MAJORITY
         self.readiness.record_attempt(reached_majority=reached_majority)
         self.was_rejected = bool(self._round.rejected_by())
 
+        # A voter *grants* a pre-vote if it has no live coordinator, and *rejects* it otherwise.
         if not is_majority({self._me, *self._round.granted_by()}, self._log.config):
             self._report_outcome("denied" if self.was_rejected else "unreached")
             self.failure_detector.restart_timer(now)

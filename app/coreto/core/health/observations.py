@@ -45,10 +45,11 @@ class ServerStatus(msgspec.Struct, frozen=True):
     """Empty in the reply of a server that is not Coreto's."""
     learners: tuple[str, ...] = ()
     hears_coordinator: bool | None = None
+    """Whether it has a live coordinator. The key in the reply is `quorum`."""
     lacks_quorum: bool | None = None
     """Whether it refuses writes. Early in an election, this and `hears_coordinator` are both false."""
     copies: Mapping[str, Copy] | None = None
-    """None unless it is an established coordinator."""
+    """How far each other voter has copied the log, by name. None unless this is an established coordinator."""
     lost_disks: tuple[str, ...] = ()
     """The voters that have returned with a blank disk, and are not replaced yet."""
     has_lost_majority: bool = False
@@ -63,6 +64,7 @@ class ServerStatus(msgspec.Struct, frozen=True):
     has_name_requests: bool = False
     """Whether somebody waits for the teacher to give them a protected name."""
     commit: int | None = None
+    """The highest log index that it knows to be committed."""
     rank: int | None = None
 
     @property
@@ -182,7 +184,7 @@ def _copies(rows: object, last: int | None) -> dict[str, Copy] | None:
     copies: dict[str, Copy] = {}
     for name, behind, silent in lags:
         # Up to release 0.5.0, the old and the new replica of a replaced disk could both be voters, under one name.
-        if name in copies:
+        if name in copies:  # either row may be the live one, so how far it is behind is unknown
             copies[name] = Copy(None, min(silent, copies[name].silent))
         else:
             # Until a voter has acknowledged something, a new coordinator reports it as lacking the whole log, whatever

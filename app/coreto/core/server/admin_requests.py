@@ -84,7 +84,8 @@ class AdminRequests:
         self._is_announced_by_outsider = not announcement.epoch or announcement.coordinator not in voter_names
 
     def try_answer(self, origin: Origin, incoming: Incoming, now: float) -> bool:
-        """Take charge of a request about this server, and return True. Return False if `RequestTable` must have it."""
+        """Take charge of a request about this server, and return True. Return False if `RequestTable` must have it.
+        `origin` is the way that the request came; a `DirectOrigin` is our own port."""
         request = incoming.request
         if isinstance(request, Promote | Remove):
             if self._needs_forwarding(origin, incoming):
@@ -93,6 +94,7 @@ class AdminRequests:
             return True
         data = self._reply_data(incoming, origin, now)
         # These three services belong to the reference, so the client has connected to the wrong port.
+        # (`incoming.refusal` is set if the request is invalid.)
         is_for_name_server = incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat")
         if data is None and is_for_name_server:
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
@@ -113,6 +115,7 @@ class AdminRequests:
             if is_committed and not self._membership.is_replacing:
                 self._answer(change.origin, change.incoming, {"status": "OK", **self.members()})
             elif not is_in_log or not self._replica.is_coordinating:
+                # We cannot tell whether the change will take effect. "unknown" is both the error's code and its rule.
                 self._answer(change.origin, change.incoming, error_data("unknown", "unknown", self._catalogue))
             else:
                 undecided_changes.append(change)
@@ -155,6 +158,7 @@ class AdminRequests:
             "conflict": self._conflict_warning(members["coordinator"]),
             "epoch": replica.epoch.counter,
             "epoch_id": replica.epoch.replica,
+            # The highest epoch that we have promised to a candidate; the next three are log indexes.
             "promised": replica.promised.counter,
             "last": self._log.last.index,
             "commit": replica.commit_index,
@@ -225,6 +229,7 @@ class AdminRequests:
     # Kinds of requests.
 
     def _reply_data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
+        """Return the data of the reply, or None if this class does not answer the request."""
         match request := incoming.request:
             case Clock():
                 return self._clock_data(request, origin, incoming.source, now)
@@ -257,6 +262,7 @@ class AdminRequests:
         return "" if origin.trusted else silencing_rule(self._chat.tables, source)
 
     def _election_data(self, origin: Origin, source: str, now: float) -> dict[str, Any]:
+        """Start a pre-vote if the sender may call one and no coordinator is alive. The reply is "OK" either way."""
         may_call = isinstance(origin, DirectOrigin) and not self._silencing_rule(origin, source)
         if may_call and not self._replica.has_live_coordinator(now):
             self._election.start_pre_vote_now(now, "asked")

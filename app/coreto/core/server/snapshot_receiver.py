@@ -143,6 +143,8 @@ class SnapshotReceiver:
             return
         if replica.role is not Role.FOLLOWER or not replica.coordinator:
             return
+        # `commit_index` covers only entries that we have, while `coordinator_commit_index` above includes those to
+        # come.
         arrived_but_unapplied = replica.commit_index - self._chat.applied
         is_link_fast = self._is_local or arrived_but_unapplied >= self._behind_min
         if not is_link_fast:
@@ -154,8 +156,10 @@ class SnapshotReceiver:
             return
         self._enter(_Phase.DOWNLOADING)
         self._attempts += 1
+        # The pair is the transfer's id, which tells its messages from those of an earlier attempt or run of this
+        # server.
         self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
-        self.write = SnapshotWrite(clear=True)
+        self.write = SnapshotWrite(clear=True)  # delete any pages of an earlier attempt
         self._report("begun", index=replica.coordinator_commit_index)
 
     def on_part(self, part: SnapshotPart, now: float) -> None:
@@ -189,6 +193,8 @@ class SnapshotReceiver:
         """Handle the sender's notice that it has sent the part that we await. Messages arrive in order, so that part is
         lost, and `pending_part` makes the request due again (N3)."""
         download = self._download_awaiting(message)
+        # `losses` counts how often we have reported this part lost. A notice with another count is about an earlier
+        # copy.
         if download is not None and (message.number, message.losses) == (download.number, download.pending_part.losses):
             download.pending_part.on_probe_answered(now)
 
@@ -275,6 +281,7 @@ class SnapshotReceiver:
         return True
 
     def _request_part_if_due(self, download: Download, now: float) -> None:
+        # `deadline` is infinite while a page waits for the disk, and once all parts are here.
         if now >= self.deadline() and download.pending_part.take_due(now):
             # The sender sends the part again only if `losses` has risen. Otherwise it replies with `SnapshotSent`.
             losses = download.pending_part.losses
@@ -286,7 +293,7 @@ class SnapshotReceiver:
         index = end.position.index
         if not self._log.matches(end.position) or self._log.chain_at(index) != end.chain:
             self._give_up("damaged", now)
-        elif index <= self._chat.applied:
+        elif index <= self._chat.applied:  # the snapshot is no newer than our own tables
             self._give_up("refused", now)
         else:
             # The last page may not have been written yet.

@@ -72,6 +72,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def identities(self) -> list[BootstrapRecord]:
+        """The bootstrap record of each usable server. Its `replica` is the id by which a `Config` lists it."""
         return [server.bootstrap_record for server in self.usable]
 
     @property
@@ -93,7 +94,8 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def own_names(self) -> set[str]:
         """The servers that belong in this folder: those that have a folder in `servers/`, and the founders that still
-        vote, even if their folders are lost. With `LabState.has_joined`, the founders are not added."""
+        vote, even if their folders are lost. The founders are not added if this folder entered the lab by `--take-over`
+        without a usable server (`LabState.has_joined`)."""
         founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
         return voters | {identity.name for identity in self.identities} | {*self.unusable, *self.blank}
@@ -191,6 +193,7 @@ def decide_up(
     """Decide what `coreto up` does."""
     if contents.single is not None and not contents.usable:
         return _decide_up_on_single(contents, contents.single, flags)
+    # The only folder that cannot take over has nothing but unusable servers or a stream (see the table above).
     if flags.takes_over and (contents.usable or contents.has_lab_files or not _has_cluster_remains(contents)):
         return TakeOver()
     if not contents.usable:
@@ -231,6 +234,7 @@ def decide_server(
             )
         )
     founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
+    # With `--genesis N`, the folder's server must be one of exactly N founders: then this only repeats its first start.
     if cluster_size and (len(founders) != cluster_size or server.bootstrap_record.replica not in founders):
         return RefuseStart(
             _(
@@ -295,6 +299,7 @@ def _new_servers(contents: FolderContents, lost_names: list[str], count: int) ->
     used_names = own_names | {voter.name for voter in contents.config.voters}
     all_names = (f"s{number}" for number in itertools.count(1))
     unused_names = (name for name in all_names if name not in used_names)
+    # A founder that lost its data gets its place among the founders as its rank. All others rank above those here.
     founder_ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
     highest_rank = max(*founder_ranks.values(), *(identity.rank for identity in contents.identities))
     unused_ranks = itertools.count(highest_rank + 1)
@@ -305,6 +310,7 @@ def _new_servers(contents: FolderContents, lost_names: list[str], count: int) ->
 
 def _unusable_server_message(contents: FolderContents, name: str) -> str:
     """Return what is wrong with an unusable server, and what to do."""
+    # Each `Sentence` is the key of an advice, which `advising` adds to the error of a damaged file.
     if contents.has_majority:
         remedy = Sentence("wipe_one_server", {"name": name, "folder": str(contents.path)})
     elif contents.may_have_former_voters:

@@ -68,7 +68,7 @@ def check_client(urls: Sequence[str] = ()) -> None:
     python = f'"{sys.executable}"' if " " in sys.executable else sys.executable
     command = f'{python} -m pip install "{CLIENT}[nkeys]>={CLIENT_MIN[0]}.{CLIENT_MIN[1]}"'
     if find_spec("nats") is None:
-        if getattr(sys, "frozen", False):
+        if getattr(sys, "frozen", False):  # the packaged executable, to which pip cannot add anything
             raise NatsError(
                 _(
                     "--log needs the NATS client, which this packaged version of Coreto does not include: run Coreto "
@@ -196,6 +196,7 @@ class LogStream:
                 message = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
                 raise NatsError(message) from None
             return OWN if has_own else ()
+        # The file never says `OWN`. It has the addresses of our own servers then, which are known by their form.
         if has_own and re.fullmatch(rf"nats://{USER}:\w+@{LOOPBACK}:\d+", urls[0]):
             return OWN
         return urls
@@ -213,6 +214,7 @@ class LogStream:
         try:
             # An empty stream may be created only if no server has read one, and not at a new location of a cluster that
             # has run.
+            # (`stream_seq` is the number of the last message that a server has read, or 0.)
             is_blank = not any(bookmark.stream_seq for bookmark in bookmarks)
             may_create = is_blank and not (is_moved and bookmarks)
             info = self.stream(cluster).describe(bookmarks, may_create=may_create)
@@ -243,6 +245,7 @@ class LogStream:
                     program=PROGRAM,
                 )
             )
+        # Each server has two ports: one for its clients (`NATS`), and one for the other two servers (`NATS_INNER`).
         needed_ports = [
             self._base_port + offset + number for offset in (NATS, NATS_INNER) for number in range(len(NAMES))
         ]
@@ -277,6 +280,7 @@ class LogStream:
         stream_deadline = time.monotonic() + FIRST_STREAM_TIMEOUT
         while True:
             for name, server in self.servers.items():
+                # A mark asks for a confirmation, through `on_mark`, that the commands before it were carried out.
                 server.confirm_mark()
                 if not server.start_if_needed() and self._is_verified:
                     self._report_failure(name)
@@ -339,6 +343,7 @@ class LogStream:
 
 def _check_settings(program: str, settings: Path) -> None:
     """Raise `NatsError` if the installed NATS server does not accept these settings."""
+    # `-t` only tests the settings, and exits.
     command = [program, "-t", "-c", str(settings)]
     try:
         result = subprocess.run(command, capture_output=True, timeout=CHECK_SECONDS, check=False)

@@ -6,6 +6,8 @@ servers of a lab.
 - The *claimant* (`ClaimantDriver`) exists only in a lab. It regularly asks the servers which machine they treat as the
   first one. So it finds out if another machine has taken over. Otherwise it *calls* the servers: it tells them to use
   this machine's broker, proxy and reference.
+
+The *control thread* is the launcher's thread that changes the cluster. Other threads pass jobs to it with `submit`.
 """
 
 from __future__ import annotations
@@ -78,11 +80,14 @@ class OtherMachines:
         """Load the keys if the cluster is open, and bind the journal's port anew if its address or key has changed.
         Return the description with `lab` filled in. Raise `ExplainedError` if the keys or the port cannot be used."""
         cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
+        # `inproc` is ZeroMQ's transport inside one process: such a cluster has no TCP ports.
         has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
         binding = _JournalBinding(cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
         if binding != self._journal_binding:
             self._close_journal()
             if binding is not None:
+                # The names of this machine's own roles, also of the `resting` servers, whose votes went to other
+                # machines.
                 reserved_names = {*role_configs(cluster), *cluster.resting}
                 journal = JoinedServers(
                     self._context, [binding.address], cluster.key, cluster.owner, reserved_names, self
@@ -114,6 +119,8 @@ class OtherMachines:
         if self._claimant is None or cluster.lab is None:
             return cluster
         own_addresses = list(endpoints(cluster).servers.values())
+        # Further addresses at which to ask for the lab's servers: the first machine's broker, and after `--take-over`
+        # the servers that were found then.
         seeds = [cluster.lab.follow_command.roles["broker"], *cluster.seeds]
         self._claimant.poll(own_addresses, seeds, self._supervisor.server_names(), time.monotonic())
         return replace(cluster, lab=self._claimant.membership)
@@ -140,6 +147,8 @@ class OtherMachines:
         self._leave_lab()
 
     def _enter_lab(self, cluster: ClusterDescription) -> LabMembership:
+        """Create the claimant if there is none, keep `lab.json` up to date, and return this machine's place in the
+        lab."""
         assert cluster.data is not None
         if self._claimant is None:
             from coreto.launcher.lab.opening import ClaimantDriver  # a cluster on one computer starts faster without it
@@ -165,6 +174,7 @@ class OtherMachines:
             claimant.close()
 
     def _journal_failed(self, failure: ThreadError) -> None:
+        """Restart the journal's crashed thread, unless it has crashed too often lately: then report the failure."""
         if self._restarts.admit("journal", time.monotonic()):
             self._events.notify(str(failure))
             self._submit(self._restart_journal)
@@ -192,16 +202,18 @@ class OtherMachines:
         self._supervisor.on_event(event)
 
     def on_mark(self, name: str, number: int) -> None:
+        """A joined server has carried out all the commands that were sent before the `Mark` with this number."""
         self._supervisor.on_mark(name, number)
 
     def on_server_changed(self, name: str) -> None:
         self._submit(partial(self._joined_changed, name))
 
     def answer(self, request: Events | InForce) -> dict[str, Any]:
+        """Reply to a request at the journal's port: for the faults in force, or for recorded events."""
         # The sender is not authenticated, so the reply must not contain anything private.
         if isinstance(request, InForce):
             return dict(msgspec.to_builtins(self._supervisor.snapshot.faults))
-        if request.traffic:
+        if request.traffic:  # somebody watches the messages, so record the heartbeats too for a while
             self._submit(self._supervisor.record_heartbeats)
         return {"events": msgspec.to_builtins(self._events.select(request))}
 

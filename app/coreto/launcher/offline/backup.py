@@ -88,6 +88,7 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
         contents = read_contents(offline.cluster) if servers and not offline.is_single else None
         if contents:
             refuse_blank_lab(contents)
+        # Demand a majority only if all voters belong in this folder (see the header).
         if not contents or not contents.voters_elsewhere:
             refuse_minority(data, servers, problems, single=offline.is_single)
         manifest = write_backup(servers, target, progress, single=offline.is_single)
@@ -100,6 +101,7 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
 
     `data`: the folder from which the backup was made, or the one into which it has just been restored.
     """
+    # Every server of a restored cluster begins with the best log, so any one will do.
     name = "s1" if is_restored else manifest.best.folder
     with inspected(data if manifest.single else DataFolder(data).server(name)) as store:
         indexed_configs = store.log.configs()
@@ -157,6 +159,7 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Bootstra
         with _StagedFolder(data) as staging:
             return populate(staging, best_file, progress, single=True)
     folder = DataFolder(data)
+    # `take` locks the folder. The new servers are built in its staging folder, and moved into place at the end.
     if not folder.take():
         raise FolderError(
             _("A running cluster is using the folder {folder}: choose another folder with --data.", folder=data)

@@ -122,6 +122,7 @@ class Arrivals:
                 self._session.chat.follow(new_name, after=self._last_seqs.get(new_name))
 
     def _process(self, count: int) -> None:
+        """Process the arrivals that were held back, and then the first `count` of the backlog. Hold `_lock`."""
         arrivals = [*self._held_back, *(self._backlog.popleft() for _number in range(count))]
         self._held_back.clear()
         for arrival in arrivals:
@@ -147,7 +148,7 @@ class Arrivals:
         elif change.change == "remove":
             self.drop(channel)
             self._announce(_("The channel {channel} was removed.", channel=channel), change)
-        elif change.author in self._session.ignored:
+        elif change.author in self._session.ignored:  # from here on, the change is one of the topic
             return
         elif not text:
             self._session.notices.add(_("{channel} no longer has a topic.", channel=channel))
@@ -163,6 +164,7 @@ class Arrivals:
         def renamed(names: tuple[str, ...]) -> tuple[str, ...]:
             return tuple(dict.fromkeys(new_name if name == channel else name for name in names))
 
+        # If the user has joined the new name already, its history was shown: keep the greater of the two log indexes.
         is_joined = new_name in self._session.known_names.joined
         index_under_new_name = self._last_indexes.get(new_name, 0) if is_joined else 0
         self._last_indexes[new_name] = max(index_under_new_name, self._last_indexes.pop(channel, 0))
@@ -191,6 +193,7 @@ class Arrivals:
         """Convert a received message for display, and update the number of unread messages. Return None if the message
         should not be shown now."""
         conversation = f"@{message.user}" if message.direct else message.topic
+        # For a direct message, `message.user` is the sender and `message.topic` the receiver.
         if self.entering in (conversation, message.topic):
             self._held_back.append(message)
             return None
@@ -210,6 +213,7 @@ class Arrivals:
         if is_by_user:
             origin = session.own_messages.recognise(message.topic, message.seq or 0, message.message)
         is_awaited_own = origin is Origin.THIS_PROMPT
+        # Keep the Lamport timestamp with which the message was delivered.
         if is_awaited_own and session.last_sent is not None:
             session.last_sent = msgspec.structs.replace(session.last_sent, clock=message.clock)
         is_mention = not is_by_user and not message.direct and mentions(message.message, session.user)
@@ -225,7 +229,8 @@ class Arrivals:
         return chat_message
 
     def _record_arrival(self, message: ReceivedMessage, conversation: str) -> bool:
-        """Record that a message has arrived, and return whether this is the first time."""
+        """Record that a message has arrived, and return whether this is the first time. A message that is unconfirmed
+        or has no log index always counts as new."""
         # Compare log indexes, which always increase. `seq` begins again if a channel is deleted and created anew.
         if not message.confirmed or not message.index:
             return True

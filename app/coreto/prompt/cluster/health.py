@@ -3,7 +3,8 @@
 The same `ClusterView` is put into words in two ways:
 
 - The *verdict* is for people, who also see each server's state in a table or a picture, so it does not repeat that. It
-  has a line and a margin (see `summary`), and then *details*: each cause with its advice.
+  has a *line* (whether the chat works), a *margin* (how many more failures it survives), and then *details*: each cause
+  with its advice. `summary` writes the first two.
 - The *problems* are for scripts. This list names everything that is wrong, and is empty if nothing is.
 
 `Health` holds both, and the rows of the table.
@@ -103,6 +104,7 @@ def health_of(view: ClusterView) -> Health:
     )
     problems = _problems_of(view)
     words = verdict_of(view)
+    # Only if nothing is wrong does the verdict go on to say whether all servers have the whole log.
     sentences = (words.line, words.margin, *words.details, "" if problems else _describe_logs(servers))
     return Health(view.coordinator, view.epoch, servers, problems, learners, " ".join(filter(None, sentences)))
 
@@ -167,6 +169,7 @@ def _as_sentence(text: str, names: Collection[str]) -> str:
 
 
 def _missing_entries(state: ClusterState, name: str) -> int | None:
+    """Return how many log entries a learner lacks, going by its own status, or None if that is unknown."""
     status = state.statuses.get(name)
     if status is None or status.last is None or state.last is None:
         return None
@@ -204,7 +207,7 @@ def health_table(health: Health) -> Rows:
 
 
 def verdict(health: Health) -> str:
-    """Say whether the chat works, and describe the problems."""
+    """Return `health.verdict`. For a `Health` without one, make a text from its problems, or else from its logs."""
     return (
         health.verdict
         or " ".join(_as_sentence(problem, ()) for problem in health.problems)
@@ -221,6 +224,7 @@ def _describe_logs(servers: Sequence[ServerHealth]) -> str:
 
 
 def _state_of(name: str, voter: Voter) -> str:
+    """Name a voter's state, unless it is alive. A long silence towards the coordinator comes with its length."""
     if voter.state == "alive":
         return ""
     state = _(STATE_LABELS[voter.state])

@@ -1,4 +1,9 @@
-"""The commands for the prompt itself."""
+"""The commands for the prompt itself: /help, /tour, /show, /ignore, /plain, /up and /quit.
+
+`@command` registers each one (see `command_definition`). A command returns what to show: `Done` is a sentence, `Facts`
+a list of labelled values, and `Rows` a table. `Leave` ends this prompt; its second argument says what follows, such as
+line mode ("plain") or a start of the cluster ("up").
+"""
 
 from __future__ import annotations
 
@@ -168,6 +173,7 @@ def _group_help(group: str) -> Rows:
         if definition.group == group
     )
     title = _("Commands: {group}. To see how to type one: /help COMMAND", group=_(GROUPS[group]))
+    # The table is too large for a screen, so it carries a shorter form of itself in `brief`.
     return msgspec.structs.replace(table, brief=Rows(title, columns, brief_rows))
 
 
@@ -221,6 +227,7 @@ def _up(session: ChatSession) -> Leave:
 @command("/quit", N_("leave the chat"), "/quit", also="exit bye sair tchau")
 def _quit(session: ChatSession) -> Leave:
     other_users = [user for user, _age in session.active_users.active() if user not in session.own_names]
+    # Warn only if the cluster stops with this prompt (`is_host`), and others have used it lately.
     if not other_users or not session.is_host:
         return Leave()
     if _has_majority_elsewhere(session):

@@ -80,7 +80,7 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
             return Done(_("{user} can write again.", user=user))
         case "hide" if rest:
             return _hide(session, rest)
-        case action:
+        case action:  # also an action above with a wrong argument, which ends in the usage error there
             return _manage_names(session, action, rest)
 
 
@@ -125,6 +125,7 @@ def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Fact
 @command("/bots [COUNT]", N_("keep this many bots chatting; 0 stops them"), "/bots 2", "/bots 0", also="robos")
 def _bots(session: ChatSession, count: str = "") -> Done:
     control = session.need_control()
+    # `Bots()` without a count changes nothing, and only asks which bots run.
     request = _bots_request(session, count) if count else Bots()
     if request.count:
         refuse_if_replaced(control)
@@ -171,6 +172,7 @@ def _current_rules(session: ChatSession) -> Facts:
     slow_seconds = moderation.get("slow")
     muted = moderation.get("muted") or {}
     muted_labels = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
+    # `muted_authors`: computers that are muted although the name that was used there is not.
     for name, machines in moderation.get("muted_authors", {}).items():
         muted_labels.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
     return Facts(
@@ -240,6 +242,8 @@ def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:
 
 
 def _hide(session: ChatSession, target: str) -> Done:
+    """Hide all messages of `@USER`, and mute that user too. Any other target is a text, by which `index_of` finds the
+    log index of one message."""
     if target.startswith("@"):
         user = _user_name(target)
         mute_confirmation = _mute(session, user)

@@ -5,7 +5,7 @@
 
 Each word of the usage describes one parameter, in the same order. A word in capitals names the kind of value that the
 user types (`KINDS`). A word in lower case is typed as it is, and `a|b` means either of two such words. Words in
-parentheses are one phrase, which is typed without the parentheses.
+parentheses are one phrase, which is typed without the parentheses. Square brackets mark an optional argument.
 """
 
 from __future__ import annotations
@@ -165,6 +165,7 @@ class PromptCommand(msgspec.Struct, frozen=True):
         required_count = sum(not argument.optional for argument in self.arguments)
         short_example = self.example
         if required_count < len(self.arguments):
+            # The command's name, and one word for each required argument.
             short_example = " ".join(self.example.split()[: required_count + 1])
         other_example = self.second_example or short_example
         return (self.example,) if other_example == self.example else (self.example, other_example)
@@ -197,6 +198,7 @@ def command(
         code = handler.__code__
         parameters = code.co_varnames[1 : code.co_argcount]  # all but the session
         arguments = arguments_of(argument_usage, parameters)
+        # A command's group in /help is the name of the file that defines it, unless `GROUP_OF_MODULE` has another.
         module = handler.__module__.rpartition(".")[2]
         group = GROUP_OF_MODULE.get(module, module)
         register(
@@ -229,6 +231,8 @@ def arguments_of(usage: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
 
 
 def _argument(name: str, label: str, *, optional: bool, is_last: bool) -> Argument:
+    """Return the argument for one word of a usage. A label outside `KINDS` lists its own values: it is a choice if they
+    are single words in lower case (`on|off`), and else a phrase (`close|slow NUMBER`)."""
     kind = KINDS.get(label)
     if kind is None:
         kind = "choice" if label.islower() and " " not in label else "phrase"

@@ -97,6 +97,7 @@ class TappedProject:
         """
         command_name, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
         command = BY_NAME.get(comparable(command_name))
+        # All faults of our own cluster, so that one which containers lack gets a better answer than "no command".
         fault_names = {name for fault in BY_CODE.values() for name in _command_names(fault)}
         if command is None and comparable(command_name) in fault_names:
             raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=command_name))
@@ -130,6 +131,7 @@ class TappedProject:
             host = hosts.get(name)
             role = sentence_for_code(ROLE_NAMES, host.role if host else "unknown")
             role = _("{role}, coordinator", role=role) if name == summary.coordinator else role
+            # `corrected`: a person has set the role, so it is not inferred.
             sign = "≈ " if host and host.role != "unknown" and not host.corrected else ""
             counts = (host.sent, host.received) if host else (0, 0)
             rows.append((name, _(STATES[self.run.state(name)]), sign + role, *counts))
@@ -168,6 +170,7 @@ class TappedProject:
     def messages(self, name: str = "", count: str = "") -> Rows:
         name, limit = self._name_and_count(f"{name} {count}")
         with self.run.lock:
+            # `lane` is the sender, and `peer` the receiver. An empty name matches all.
             messages = [message for message in self._messages if name in ("", message.lane, message.peer)][-limit:]
         columns = _time_column(), Column("from", _("from")), Column("to", _("to")), Column("payload", _("message"))
         rows = tuple(
@@ -199,6 +202,7 @@ class TappedProject:
         return self.faults() if rest else Done(_(Heal.injected_reply))
 
     def write(self, rest: str) -> Done:
+        """Carry out /save. `rest`, here and in the other commands, is the line after the command's name."""
         return Done(" ".join(self.save(Path(without_quotes(rest).strip("\"'")).expanduser())))
 
     def page(self) -> Done:
@@ -218,7 +222,8 @@ class TappedProject:
         return self._coordinator
 
     def _name_and_count(self, rest: str) -> tuple[str, int]:
-        """Parse `[CONTAINER] [NUMBER]`. The name is empty if none is given."""
+        """Parse `[CONTAINER] [NUMBER]`. The name is empty if none is given. Callers join their two arguments again for
+        this, because a number alone arrives as the first one. A container's name wins over a number."""
         words = rest.split()
         count = ROWS_DEFAULT
         if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:

@@ -25,9 +25,12 @@ class Reference(Experiment):
     """The moves `heartbeat`, `kill`, `wait` and `list`."""
 
     def _set_up(self) -> None:
+        """Open a socket for each program, and give each a column of the diagram (`_add`)."""
+        # The two empty dicts are what a reference reads from its disk: this one knows no ranks and no voters yet.
         self._registry = Registry({}, {}, ApplicationClock(0.0), DEFAULTS, Catalogue("en"))
         self._now = 0.0
         self._socket = self._open(zmq.REP, bind="reference")
+        # `_actors` names the programs that make one of these moves anywhere in the experiment.
         servers = self._actors("heartbeat", "kill")
         others = [name for name in self._actors("list") if name not in servers]
         self._request_sockets = {name: self._open(zmq.REQ, connect="reference") for name in (*servers, *others)}
@@ -40,6 +43,8 @@ class Reference(Experiment):
             self._add(name, sockets="REQ", counted=["listed"])
 
     def _play(self, move: Move) -> None:
+        """Carry out a move of the program `move.who`. Each `_row` adds a line to the diagram: its kind, and then the
+        programs that it passes."""
         if move.verb == "heartbeat":
             self._beating.add(move.who)
             self._row("heartbeat", move.who, "reference", text=str(self._beat(move.who)))
@@ -49,11 +54,13 @@ class Reference(Experiment):
         elif move.verb == "wait":
             self._now += int(move.number)
             self._row("waited", "reference", text=move.number)
+            # One heartbeat at the end stands for all those of the wait. A killed server sends none.
             for name in sorted(self._beating):
                 self._beat(name)
                 self._row("beating", name, "reference")
-        else:
+        else:  # `list`
             names = [server["name"] for server in self._ask(move.who, "list")["list"]]
+            # A lesson's check counts these names. Only the latest list is kept.
             self._seen(move.who, "listed")[:] = names
             self._row("request", move.who, "reference", text="list")
             self._row("reply", "reference", move.who, text=f"[{', '.join(names)}]")
