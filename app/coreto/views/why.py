@@ -255,7 +255,7 @@ def _search_for_coordinator(events: Sequence[Event], name: str) -> Chain:
 def introduce_history(chain: Chain, *, is_running: bool) -> str:
     """Return the sentence that stands before the result of `history_of`."""
     if not chain:
-        return _("The journal has no events about this program.")
+        return _("The journal records no failure or suspicion of this program.")
     return _("What happened to it before:") if is_running else _("What happened to it:")
 
 
