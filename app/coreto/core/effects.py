@@ -44,13 +44,15 @@ class RepairWrite(msgspec.Struct, frozen=True, array_like=True):
 
 
 class SnapshotWrite(msgspec.Struct, frozen=True):
-    """A step in receiving a snapshot. Its rows are staged: stored beside the derived tables, without effect on them."""
+    """A step in receiving a *snapshot*, a copy of another server's derived tables. Its rows are staged: stored beside
+    our own tables, without effect on them."""
 
     clear: bool = False
     """Whether to delete the staged rows first."""
     rows: tuple[TableRows, ...] = ()
     install: tuple[int, int] | None = None
-    """If set, the staged rows replace all derived tables, and this index and state hash become the checkpoint."""
+    """If set, a log index and the state hash there. The staged rows then replace all derived tables, and that index
+    becomes the checkpoint: the last entry that the tables on disk include."""
 
 
 class TruncateFrom(int):
@@ -69,6 +71,7 @@ class Persist(Effect, frozen=True):
     """
 
     number: int
+    """The state machine's number for this write, which `persisted` gives back."""
     log: tuple[LogChange, ...] = ()
     meta: tuple[tuple[str, Value], ...] = ()
     """Values of the server's persistent state, each with its key."""
@@ -88,6 +91,7 @@ def persist_discarding_tables(checkpoint: int) -> Persist:
     is_unverified_snapshot = ("is_copy", (0,))
     takes_no_snapshot_until = ("rebuilds_to", (checkpoint,))
     install_empty_tables = SnapshotWrite(clear=True, install=(0, 0))  # no rows, at index 0 with the hash 0
+    # The number is 0 because no state machine waits for this write.
     return Persist(number=0, meta=(is_unverified_snapshot, takes_no_snapshot_until), snapshot=install_empty_tables)
 
 

@@ -49,6 +49,7 @@ class FirstMachine(msgspec.Struct, frozen=True, tag_field="command", tag="first_
     """The id of the cluster. Descriptions from other clusters are ignored."""
     host: str
     base_port: int
+    """The port from which those of the machine's roles are counted (`--base-port`)."""
     client_rate: float
     """The requests per second that servers allow each client."""
     teacher: str
@@ -127,6 +128,7 @@ class StoreFirstMachine(msgspec.Struct, frozen=True):
 
     first: FirstMachine
     is_replaced: bool = False
+    """Whether this machine has stepped down. `first` then describes its successor."""
 
 
 class CallServer(msgspec.Struct, frozen=True):
@@ -156,12 +158,15 @@ class Reconnect(msgspec.Struct, frozen=True):
 def next_with_key(survey: Survey, key: TeacherKey, own: FirstMachine, tie_break: str) -> FirstMachine | None:
     """Return the description with which a machine takes over, or None if `key` is not this lab's teacher's key (T1).
 
+    `tie_break`: the random text of the new generation.
+
     `own`: what this machine has stored. The survey may have missed its generation, for example that of its own last
     take-over. `Claimant.on_address` later fills in the address, and seals the description.
     """
     # Learners do not count: a student could start one at the student's own `coreto up`, whose key it then follows.
     if not any(key.has_sealed(first) for name, first in survey.answers.items() if name in survey.voters):
         return None
+    # The newest credible description. There is one, because the test above has found a sealed answer.
     former = survey.credible(key)[0]
     if not key.has_sealed(former):  # most voters have moved to another key
         return None
@@ -191,7 +196,8 @@ class Claimant:
         """When the next round is due, on the clock of `now`."""
 
     def on_address(self, host: str, base_port: int, client_rate: float) -> list[StoreFirstMachine]:
-        """Handle the start of this machine, or a change of its address."""
+        """Handle the start of this machine, or a change of its address. Unless it has been replaced, update its
+        description and seal it; a change raises the revision."""
         self.hurry()
         if not self.is_replaced:
             own = replace(self.first, host=host, base_port=base_port, client_rate=client_rate, teacher=self._key.public)
@@ -234,6 +240,7 @@ class Claimant:
         if not self.is_replaced and has_our_address:
             return self._continue_after(newest, newest.replaced)
         if not self.is_replaced and newest.generation == own.generation and not self._is_outbid_by_copy(newest):
+            # The address in `newest` goes to the end of `replaced`, where `_is_outbid_by_copy` looks for it.
             earlier_hosts = [host for host in newest.replaced if host not in (own.host, newest.host)]
             return self._continue_after(newest, (*earlier_hosts, newest.host)[-REPLACED_MAX:])
         self.first = newest
@@ -263,6 +270,7 @@ class Claimant:
         if self.is_replaced:
             # Servers that had followed us must not stay behind, even if the successor cannot reach them just now.
             return is_newer(self.first, followed)
+        # A server that has our description but no connection to us may be using a wrong address (see `on_call`).
         return followed != self.first or not is_connected
 
 

@@ -93,6 +93,7 @@ class ConnectionLimiter:
         address = f"inproc://limiter/{next(_monitor_numbers)}"
         watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
         self.monitor = context.socket(zmq.PAIR)
+        """Receives the events of the watched socket. Call `read_events` when it is readable."""
         # Without a limit: a full queue would block the thread that serves all sockets of this process.
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
@@ -126,6 +127,7 @@ class ConnectionLimiter:
                 self.is_short_of_files = True
                 close_connection(descriptor)
             elif self.limits.add(descriptor, _peer_host(descriptor)):  # true if it is within the limits
+                # The port may be resting, so bring its next measurement forward to the usual pause.
                 now = time.monotonic()
                 self._attentive_until[descriptor] = now + ATTENTIVE_SECONDS
                 self._planned_at = min(self._planned_at, now + MEASURE_SECONDS + SLACK_SECONDS)
@@ -137,14 +139,17 @@ class ConnectionLimiter:
     def _is_reserved(self, descriptor: int) -> bool:
         """Whether a new connection has taken one of the last file descriptors, which are kept for our own files."""
         has_few_connections = len(self.limits) < FEW_CONNECTIONS
+        # `share` is the part of the reserve that is barred: all of it, or less for a port with few connections.
         return is_reserved(descriptor, share=UNTOUCHABLE_SHARE if has_few_connections else 1.0)
 
     def may_measure(self, now: float) -> bool:
         """Whether a thread that is awake should call `measure` now."""
-        return now >= self.next_measurement_at - 2 * self._slack  # from one slack before the ideal time
+        # `next_measurement_at` is one slack after the ideal time, so this is true from one slack before it.
+        return now >= self.next_measurement_at - 2 * self._slack
 
     def _schedule_measurement(self) -> None:
         """Set `next_measurement_at` to `_planned_at`, or to infinity if there is nothing to measure."""
+        # `len(self.limits)` is the number of open connections.
         can_measure = len(self.limits) > 0 and sys.platform == "linux"
         is_needed = can_measure or self._closed_endless_message
         self.next_measurement_at = self._planned_at if is_needed else math.inf
@@ -238,7 +243,8 @@ def _peer_host(descriptor: int) -> str:
 
 
 def received_bytes(descriptor: int) -> int | None:
-    """Return how many bytes ZeroMQ has received on a connection, or None if the connection is closed."""
+    """Return how many bytes ZeroMQ has received on a connection. Return None if the connection is closed, and always on
+    other systems than Linux."""
     if sys.platform != "linux":
         return None
     import fcntl
@@ -253,7 +259,7 @@ def received_bytes(descriptor: int) -> int | None:
                 system.IPPROTO_TCP, system.TCP_INFO, _BYTES_RECEIVED_OFFSET + _BYTES_RECEIVED.size
             )
         finally:
-            connection.detach()
+            connection.detach()  # or Python would close ZeroMQ's descriptor together with this object
         fcntl.ioctl(descriptor, termios.FIONREAD, unread_bytes)
     except (OSError, ValueError):
         return None

@@ -1,7 +1,9 @@
 """Reads a role's sockets while the role's own thread waits for a slow disk (see `net.backlog`).
 
 The role wraps each write in `with stall_guard:`, and uses no socket inside that block. A second thread looks a few
-times a second whether one write has lasted too long. If so, it fills the backlogs until the write ends.
+times a second whether one write has lasted too long. If so, it moves the arriving messages out of
+ZeroMQ's queues, most of which have no limit, into the sockets' *backlogs*, which have one. The role handles them after
+the write.
 """
 
 from __future__ import annotations
@@ -16,7 +18,8 @@ from coreto.net.worker import Worker
 STALL_SECONDS = 0.1
 """A write that takes longer than this is a stall."""
 POLL_SECONDS = 0.01
-"""Maximum wait for the sockets at the end of a stall."""
+"""The second thread waits this long for messages before it looks again whether the stall is over. So the worker may
+wait this long to get its sockets back."""
 
 
 class StallGuard:
@@ -27,6 +30,7 @@ class StallGuard:
         self._blocked_since = math.inf
         """When the current call began, in monotonic seconds; infinity between two calls."""
         self._needs_watching = threading.Event()
+        """Wakes the second thread, which sleeps while no call is under way. Set when a call begins, and at `close`."""
         self._sockets_lock = threading.Lock()
         """Held by the second thread while it uses the sockets."""
         self._thread = ThreadGroup(worker.fail)
@@ -40,12 +44,13 @@ class StallGuard:
     def __exit__(self, *_error: object) -> None:
         self._blocked_since = math.inf
         with self._sockets_lock:
-            pass  # the sockets belong to the worker again
+            pass  # only wait until the second thread has let go of the sockets
 
     def close(self) -> None:
         self._thread.close()
 
     def _watch(self) -> None:
+        """The second thread: after each `STALL_SECONDS`, read the sockets for as long as a call is stalled."""
         while not self._thread.stopping.wait(STALL_SECONDS):
             with self._sockets_lock:
                 while self._is_stalled():

@@ -116,7 +116,7 @@ async def _connect_if_accepted(servers: list[str], options: dict[str, Any], erro
     """Connect, but fail at the first refusal, even if `options` ask to try for ever."""
     single_attempt = {**options, "allow_reconnect": False, "max_reconnect_attempts": 1}
     trial_connection = await _open(servers, single_attempt, errors)
-    if single_attempt == options:
+    if single_attempt == options:  # the caller wants a single attempt too, so this connection will do
         return trial_connection
     # The login is right. But this connection would not reconnect as the caller wants, so replace it with one that does.
     await trial_connection.close()
@@ -171,7 +171,8 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
     fails.
 
     NATS is told to keep every message: it refuses to purge or delete, and at a limit it refuses the new message
-    instead of dropping the oldest.
+    instead of dropping the oldest. It also allows direct reads, and publishes each stored message under
+    `stored_subject`. If NATS refuses the number of copies or the size, the loop asks for less.
     """
     with suppress(NotFoundError):
         return await stream.stream_info(name)
@@ -204,8 +205,9 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
 
 
 async def fetch(stream: JetStreamContext, name: str, after: int, count: int, *, direct: bool = True) -> list[bytes]:
-    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `NATS_ERRORS` if
-    the first message cannot be fetched."""
+    """Return up to `count` messages that follow message `after`, in order. All are requested at once, and the result
+    ends before the first that fails. Raise one of the errors in `NATS_ERRORS` if that is the very first. Unless
+    `direct`, ask the leader."""
     requests = [stream.get_msg(name, number, direct=direct) for number in range(after + 1, after + 1 + count)]
     bodies: list[bytes] = []
     for reply in await asyncio.gather(*requests, return_exceptions=True):
@@ -245,6 +247,7 @@ async def inspect(
         info = await stream.stream_info(name)
     except NotFoundError:
         return Sentence("stream_missing", {"stream": name}), None
+    # Both are numbers of the stream's messages, not log indexes. In the sentences, `place` is such a number too.
     last_seq = info.state.last_seq
     read_seq = bookmark.stream_seq
     if last_seq < read_seq:
@@ -254,6 +257,7 @@ async def inspect(
         return Sentence("stream_differs", {"place": read_seq}), info
 
     # Some messages may have been deleted from the stream. That blocks this server only if it needs one of them next.
+    # `messages` counts those that the stream still has, and `last_seq` all that it ever had.
     lost_count = last_seq - info.state.messages
     has_unread_messages = last_seq > read_seq
     if lost_count and has_unread_messages:
@@ -267,7 +271,7 @@ async def inspect(
 
 async def _differs_at_bookmark(stream: JetStreamContext, name: str, bookmark: Bookmark) -> bool:
     """Whether the stream has another message at the bookmark than the one that the server has read. The chain hash, a
-    running checksum of the whole log, shows that."""
+    running checksum of the whole log, shows that. False if nothing has been read yet, or that message was deleted."""
     if not bookmark.stream_seq:
         return False
     body = await _read_from_leader(stream, name, bookmark.stream_seq)
@@ -278,6 +282,7 @@ async def _differs_at_bookmark(stream: JetStreamContext, name: str, bookmark: Bo
 
 
 async def _read_from_leader(stream: JetStreamContext, name: str, number: int) -> bytes | None:
+    """Return a message, or None if the stream lacks it. A read that is not `direct` goes to the leader."""
     try:
         return (await stream.get_msg(name, number)).data or b""
     except NotFoundError:

@@ -101,13 +101,17 @@ class ServerRole(Role):
         resolution = time.get_clock_info("monotonic").resolution
         self.clock = clock or ApplicationClock(time.time() - time.monotonic(), resolution=resolution)
         """The application clock. It keeps running when the server restarts."""
+        # A slow write lets the other roles of this process run meanwhile (`turn_taker.suspended`). `_killed` and
+        # `_stopping` are events of `Worker`, and `abort` ends the thread as a crash would.
         self.disk = StorageFaults(self._killed, self._stopping, self.abort, self.turn_taker.suspended)
         """The injected faults of the disk."""
         self._store: ServerStore | None = None
         self._sockets: ServerSockets | None = None
         self._startup: Startup | None = None
+        """Creates the state machine of each incarnation: a `Repair` or a `Node`."""
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
+        """The connection to NATS, if a stream holds the log."""
         self._has_reported_unproven = False
         """Whether `_report_unproven_peer` has written its one event."""
         self.status: dict[str, Any] = {}
@@ -134,6 +138,8 @@ class ServerRole(Role):
     # The thread.
 
     def open(self) -> None:
+        # `detailed` and `heartbeats` are attributes of `Worker`. They say whether the journal also gets this server's
+        # messages, and when these include the heartbeats.
         self._lamport = Lamport()
         self._recorder = Recorder(
             self.name,
@@ -155,7 +161,12 @@ class ServerRole(Role):
             self._halt_for_disk_error(error)
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Run one loop iteration of the current phase. If the phase has ended, start the next one."""
+        """Run one loop iteration of the current phase. If the phase has ended, start the next one.
+
+        Three errors are handled here. Wrong derived tables (`WrongTablesError`) are discarded and filled again. Damaged
+        data (`DamageError`) is repaired if it is in the log. A failing disk (`DiskError`) halts the server. The two
+        `try` are nested because discarding the tables may itself meet the other two.
+        """
         assert self._phase is not None
         assert self._store is not None
         assert self._sockets is not None
@@ -225,7 +236,7 @@ class ServerRole(Role):
     def _advance_if_phase_ended(self, store: ServerStore, sockets: ServerSockets) -> None:
         phase = self._phase
         if isinstance(phase, WithoutCluster) and phase.bootstrap_record is not None:  # `Founding` or `Joining` is over
-            self._lamport = phase.lamport
+            self._lamport = phase.lamport  # go on with the Lamport clock that this phase has advanced
             store.store_bootstrap_record(phase.bootstrap_record, phase.addresses)
             self._phase = self._begin_incarnation(store, sockets)
         elif isinstance(phase, (Repairing, Serving)) and phase.must_reload:
@@ -238,6 +249,7 @@ class ServerRole(Role):
             store.store_bootstrap_record(self._bootstrap_record)
         if store.bootstrap_record() is not None:
             return self._begin_incarnation(store, sockets)
+        # The server has no cluster yet. Its replica id is created and stored first, so that a restart keeps it.
         replica = store.replica_before_bootstrap()
         if self._cluster_size:
             return Founding(self.name, replica, self._cluster_size, sockets, self._shared.catalogue)
@@ -309,6 +321,7 @@ class ServerRole(Role):
         self._halt(self._store.explain(error))
 
     def _halt(self, reason: Sentence) -> NoReturn:
+        """Write the reason to the journal, and end this server's thread. The supervisor does not restart it."""
         self._recorder.note(Halted(role="server", name=self.name, reason=reason.code, fields=reason.fields))
         raise HaltError(reason)
 

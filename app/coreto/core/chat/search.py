@@ -48,7 +48,8 @@ _WORK_OF_LOOKUP = 100_000
 
 
 def search(request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) -> dict[str, Any]:
-    """Return the newest matches, the oldest of them first. If there is `more` to search, `before` says where."""
+    """Return the newest matches, the oldest of them first. The reply ends at `request.limit` messages, at
+    `ANSWER_BYTES_MAX`, or when the work is used up. If there is `more` to search, `before` says where."""
     run = _Search(request, chat, log, indexer)
     messages: list[dict[str, Any]] = []
     size = 0
@@ -81,7 +82,7 @@ class _Search:
         self._channels_by_old_name: dict[str, list[str]] = {}
         self._renamed_channels_cache: list[str] | None = None
         self._batch: dict[int, Entry] = {}
-        """The entries that were read last."""
+        """The entries of the log's batch that was read last, by index. The next match is often in the same batch."""
 
     def matches(self) -> Iterator[dict[str, Any]]:
         """Yield matching messages, the newest first, until the work is used up."""
@@ -91,7 +92,7 @@ class _Search:
             if segment and last_indexed >= self.before - 1:  # the segment has the next entry to search
                 first = segment.first
                 candidates = self._candidates_in_segment(segment)
-            else:
+            else:  # the next entries are in no segment: read some, but not past the end of the index
                 first = max(last_indexed + 1, self.before - LOG_ENTRIES)
                 candidates = self._candidates_in_log(first)
             for index, entry in candidates:
@@ -131,6 +132,7 @@ class _Search:
 
     def _may_show(self, head: Head, segment: Segment) -> bool:
         """Whether some messages with this head in a segment may be in the result."""
+        # The teacher has hidden this author's messages up to an index; here that covers the whole segment.
         if hidden_until(self._tables.resident("moderation"), head.author) >= segment.last:
             return False
         if head.is_direct:
@@ -152,6 +154,7 @@ class _Search:
         if head.is_direct:
             seq = self._direct_seq(index, head.author, head.target)
             message = message_row(seq, index, entry)
+            # A private message is only for somebody who owned the name already when it was written.
             return message if seq and is_readable(message, self._user, self._chat.owners) else None
         for channel in self._channels_once_called(head.target):
             if seq := self._channel_seq(index, channel):
@@ -173,11 +176,13 @@ class _Search:
         if not self._is_direct_chat_searched(sender, receiver):
             return 0
         self._work += _WORK_OF_LOOKUP
+        # The key is the two users in sorted order, and the log index. The value is the seq.
         row = self._tables.get("conversations", (*sorted((sender, receiver)), index))
         return int(row[0]) if row else 0
 
     def _channel_seq(self, index: int, channel: str) -> int:
-        """Return the seq of the message at `index` if it is in this channel, or 0. This is a binary search."""
+        """Return the seq of the message at `index` if it is in this channel, or 0. The table `messages` only leads from
+        a seq to a log index, but both grow together, so a binary search finds the seq."""
         self._work += _WORK_OF_LOOKUP
         key = self._chat.messages_key(channel)
         topic = find_channel(self._tables, channel)
@@ -217,5 +222,7 @@ class _Search:
         topic = find_channel(self._tables, channel)
         if topic is None:
             return False
-        original_name = self._chat.messages_key(channel).partition("\n")[0]  # see `unique_messages_key`
+        # A channel keeps the key of its messages when it is renamed. The key is its first name, perhaps followed by a
+        # line break and a number (`unique_messages_key`). `renamed_at` also reveals one that has its first name again.
+        original_name = self._chat.messages_key(channel).partition("\n")[0]
         return original_name != channel or identity_of(self._tables, topic.created, channel).renamed_at > 0

@@ -56,6 +56,7 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
   `session_id`, `seq` and `first_unanswered` of a `RequestKey`.
 - `pinned_topics`: the log index of the topic of each channel whose topic only the teacher can replace.
 - `channel_ids`: see `channels.ChannelIdentity`. `search`, `postings`: see `word_index.StoredSegment`.
+- A column `position` holds a log index. `moderation`: the teacher's decisions, see the module `moderation`.
 - `machines`: the computer from which each user wrote last.
 - `owners`: see `protected_names.Owner`. `former_owners`: the last owner of each name that was freed.
   `earlier_owners`: those who can take a name back from an admitted device.
@@ -90,7 +91,8 @@ class Tables:
     """Reads and changes the rows of all tables."""
 
     def __init__(self, view: TableView, checkpoint: int, digest: int) -> None:
-        """`digest`: the state hash at `checkpoint`."""
+        """`view` reads the rows on disk. `digest`: the state hash at `checkpoint`; that is a running hash of all
+        changes, by which servers compare their tables."""
         self._view = view
         self.checkpoint = checkpoint
         self.digest = digest
@@ -110,6 +112,8 @@ class Tables:
         """The rows of resident tables that are on disk or being written there."""
         self._replaced: dict[str, list[Row]] = {}
         """The stored rows of growing tables that the new changes replace."""
+        # The checksum of each table without the new changes. It is a sum over the rows, so a write subtracts the old
+        # rows and adds the new ones.
         self._checksums = {table: checksum for (table,), (checksum,) in self._read_whole_table("checksums").items()}
         self._cursors: set[TableCursor] = set()
         """The tables that `read_next` is going through. A write must correct their running checksums."""
@@ -136,6 +140,7 @@ class Tables:
         self._tracked = [tracked for tracked in self._tracked if tracked is not changes]
 
     def get(self, table: str, key: Key) -> Value | None:
+        """Return the value of a row, with all changes in memory, or None if there is no such row."""
         cache = self._cache.get(table)
         if cache is None:
             return self._read_uncached(table, key)
@@ -164,6 +169,7 @@ class Tables:
 
     def replace(self, table: str, key: Key, old_value: Value | None, value: Value | None) -> None:
         """Like `put`, for a row of a growing table that may exist. `old_value`: its present value."""
+        # Only the first change since `take_writes` replaces a stored row; a later one replaces a mere change.
         if old_value is not None and key not in self._layers[-1][table]:
             self._replaced.setdefault(table, []).append((key, old_value))
         self.put(table, key, value)
@@ -223,7 +229,8 @@ class Tables:
     def take_writes(self, number: int, applied: int, digest: int) -> tuple[TableWrite, ...]:
         """Return the new changes for disk write `number`.
 
-        `applied`: the last log index that these changes include; it becomes the new `checkpoint`.
+        `applied`: the last log index that these changes include; it becomes the new `checkpoint`. `digest`: the state
+        hash there. The changes stay in memory, as the layer of this write, until `persisted`.
         """
         self.checkpoint = applied
         self.digest = digest
@@ -279,6 +286,7 @@ class Tables:
             return _without_deleted(
                 {key: value for key, value in self._resident_on_disk[table].items() if key in changed_rows}
             )
+        # Any other table may not be in memory: look in the writes under way, and then on disk.
         rows_in_flight = dict(chain.from_iterable(changes[table].items() for changes in self._layers[:-1]))
         return _without_deleted(
             {key: rows_in_flight[key] if key in rows_in_flight else self._view.get(table, key) for key in changed_rows}
@@ -296,7 +304,7 @@ class Tables:
 
 
 def _without_deleted(changes: dict[Key, Value | None]) -> Collection[Row]:
-    """Leave out the deleted rows."""
+    """Leave out the deleted rows. If there are none, return a view instead of a copy."""
     if all(changes.values()):
         return cast("Collection[Row]", changes.items())
     return [(key, value) for key, value in changes.items() if value is not None]

@@ -150,7 +150,7 @@ class GrowingSegment:
 
     @property
     def size(self) -> int:
-        """Bytes of its letters and offsets."""
+        """Bytes of the letters and the offsets of its words. Heads are not counted."""
         return self._letter_count + self._offset_count * _OFFSET.size
 
     @property
@@ -166,6 +166,7 @@ class GrowingSegment:
             return
         offset = _OFFSET.pack(self.last - self.first)
         words = text.words.split()
+        # `+=` appends the two bytes of the offset to the term's list; it is no addition.
         self._heads[text.head] += offset
         self._offset_count += len(words)
         for word in words:
@@ -195,7 +196,7 @@ class GrowingSegment:
         return self._union(offsets for head, offsets in self._heads.items() if is_wanted(head))
 
     def store(self, tables: Tables) -> None:
-        """Write the segment in the form that `StoredSegment` reads."""
+        """Write the segment in the form that `StoredSegment` reads. Its rows replace those of an earlier call."""
         vocabularies = []
         page_number = 0
         for terms in (self._words, self._heads):
@@ -238,6 +239,7 @@ class StoredSegment:
         page_end = 0
         # Searching the whole vocabulary as one string is much faster than testing each word.
         while (hit := words.find(part, page_end)) >= 0:
+            # Find the page around the hit by its separators, test each word of it, and go on after that page.
             page_number += words.count(_PAGE_SEPARATOR, page_end, hit)
             page_start = words.rfind(_PAGE_SEPARATOR, 0, hit) + 1
             page_end = words.find(_PAGE_SEPARATOR, hit)
@@ -247,6 +249,7 @@ class StoredSegment:
         return self._union(matches_by_page)
 
     def with_head(self, is_wanted: Callable[[bytes], bool]) -> int:
+        # The pages of the heads come after those of the words.
         first_page_number = self._words.count(_PAGE_SEPARATOR) + 1
         matches_by_page = {}
         for page_number, page in enumerate(self._heads.split(_PAGE_SEPARATOR), first_page_number):
@@ -305,6 +308,7 @@ class StoredSegment:
 
 
 def _put_row(tables: Tables, table: str, key: Key, value: Value) -> None:
+    """Store a row with a checksum of its own as the last column, which `_is_intact` verifies."""
     tables.put_local(table, key, (*value, _checksum(key, value)))
 
 
@@ -355,7 +359,7 @@ def _bitmap_of(offsets: bytes | bytearray) -> int:
     numbers = array("H", offsets[:whole_bytes])
     if sys.byteorder == "big":
         numbers.byteswap()
-    if len(numbers) < COMMON_FROM // 16:
+    if len(numbers) < COMMON_FROM // 16:  # few offsets: simply add their bits
         return sum(1 << number for number in set(numbers))
     # Each addition would copy the whole integer. For many offsets it is faster to write its binary digits.
     digits = bytearray(b"0") * ENTRIES_MAX
@@ -369,6 +373,7 @@ class Indexer:
     """Adds the applied entries to the index, in the pauses when the log does not grow."""
 
     def __init__(self, chat: Chat, log: ReplicatedLog, segment_entries: int) -> None:
+        """`segment_entries`: the entries after which a segment is full."""
         self._chat = chat
         self._log = log
         self._segment_entries = segment_entries
@@ -414,6 +419,7 @@ class Indexer:
         for _step in range(STEPS_AT_ONCE):
             if self._is_behind and size < BYTES_AT_ONCE:
                 size += self._add_step(BYTES_AT_ONCE - size)
+        # Only a segment that got full was stored, and then a new one has taken its place.
         return self._growing is not segment_at_start
 
     def segment_before(self, index: int) -> Segment | None:
@@ -426,6 +432,7 @@ class Indexer:
 
     @property
     def _is_behind(self) -> bool:
+        """Whether at least one whole step of applied entries is not in the index."""
         return self._chat.applied - self._growing.last >= self._step
 
     def _resume(self) -> None:

@@ -48,7 +48,7 @@ SEARCH_TIMEOUT = 0.25
 """Seconds for a server to answer a probe in the first round of a search. Each round doubles the time."""
 SEARCH_TIMEOUT_MAX = 4.0
 REPLY_MARGIN = 0.3
-"""Every endpoint answers within `broker_budget`. One that takes this many seconds more has failed."""
+"""Every endpoint answers within `Settings.broker_budget`. One that takes this many seconds more has failed."""
 PROBE_AFTER = 0.4
 """Probe an endpoint on another computer after it has owed a reply for this many seconds."""
 PROBE_TIMEOUT = 0.7
@@ -105,6 +105,8 @@ class EndpointChoice:
         try even before the coordinator's. `allowed_servers`: the only servers to use, by name, with their first known
         addresses."""
         self._round_trips = round_trips or RoundTrips()
+        """Recent round trips, by which the timeouts grow on a slow network: their `median`, the `worst`, and an
+        `allowance` of several times the worst."""
         self._allowed_servers = allowed_servers
         self._reply_timeout = settings.broker_budget + REPLY_MARGIN
         self._through = through
@@ -210,9 +212,11 @@ class EndpointChoice:
         """Note that a request goes to `current`, and return the fields to add to it. `is_remote`: whether that endpoint
         is on another computer."""
         self._reply_deadline = min(self._reply_deadline, now + self._reply_timeout + self._round_trips.allowance)
+        # Plan a probe only if there is a server to move to, and no probe is under way (infinity means no deadline).
         if is_remote and self.server_list.servers and self._probe_deadline == inf:
             self._probe_at = min(self._probe_at, now + PROBE_AFTER + self._round_trips.median)
         needs_list = now >= self._refresh_list_at or (self._is_broker_new and self.current == "broker")
+        # This field asks the server to add the list of servers to its reply.
         return {SERVER_LIST_KEY: True} if needs_list and self._through != "broker" else {}
 
     def on_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
@@ -235,7 +239,7 @@ class EndpointChoice:
         if server_list := take_server_list(data):
             self._on_server_list(endpoint, server_list, now)
         elif not self.server_list.servers and not is_from_coreto:
-            self._reference = ""  # the cluster is not one of Coreto's
+            self._reference = ""  # the cluster is not one of Coreto's, so a search never asks its reference
 
     def _on_server_list(self, endpoint: Endpoint, server_list: ServerList, now: float) -> None:
         if endpoint == "server" and not self._is_our_cluster(server_list):
@@ -251,6 +255,7 @@ class EndpointChoice:
             self._should_leave_server = True  # another server is better, such as a new coordinator
 
     def _is_our_cluster(self, server_list: ServerList) -> bool:
+        """Whether a list is from the cluster that we know. Before the first list, every cluster is ours."""
         return self.server_list.cluster in ("", server_list.cluster)
 
     def on_probe_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
@@ -268,6 +273,7 @@ class EndpointChoice:
             self._reference = ""  # it is not one of Coreto's
         server_list = take_server_list(data)
         if server_list is not None and self._is_our_cluster(server_list):
+            # `quorum` in a status says that the server is in contact with a coordinator.
             self._on_candidate_reply(server_list, has_coordinator=data.get("quorum") is True)
         # Move on without waiting for the timeout if the round has more addresses. At the end of the first round, do so
         # too if a server without a coordinator has answered: the second round begins with it, and accepts it.
@@ -408,6 +414,7 @@ class EndpointChoice:
             if self._reference:
                 self._untried_addresses.append(self._reference)
         self._connect(self._untried_addresses.pop(0))
+        # The reference is reached on the second connection too, so its probe also has the endpoint "server".
         service = "list" if self.address == self._reference else "status"
         self._probes.append(Probe("server", service))
         doublings = min(self._search_rounds - 1, _DOUBLINGS_MAX)
@@ -415,6 +422,7 @@ class EndpointChoice:
         self._awaits_candidate = True
 
     def _connect(self, address: str) -> None:
+        """Make the driver open the second connection to `address`, or only close it if that is empty."""
         if address or self.address:
             self.generation += 1
         self.address = address

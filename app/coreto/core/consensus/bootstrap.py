@@ -72,10 +72,12 @@ class ClusterBootstrap:
         self.config: Config | None = None
         """The voters of the new cluster, once the set is known."""
         self.rank = 0
+        """Our rank, from the reference; 0 until it is known."""
         self.is_excluded = False
         """Whether the set is complete and does not contain us."""
         self.present = 0
         """Number of servers that wait for the new cluster, including us."""
+        # A single server is its own set of founders, and need not ask the reference.
         if cluster_size == 1:
             self.config = Config((Voter(replica, name),))
             self.rank = 1
@@ -84,7 +86,7 @@ class ClusterBootstrap:
         self.announces_via_proxy = False
         """Whether the reference has turned out to be external."""
         self.addresses: tuple[str, ...] = ()
-        """Replica id and address of each member, alternating."""
+        """Replica id and address of each member, alternating: the form in which a server stores them."""
         self._known_servers = {replica: self._me}
         self._announced_sets: dict[str, frozenset[str]] = {}
         """The set in the latest announcement of each server, by replica id."""
@@ -130,12 +132,15 @@ class ClusterBootstrap:
         founders = self._choose_founders(self._known_servers.values())
         if len(founders) == self._cluster_size:
             self._complete_announcements += 1
+        # Our own announcement counts towards the agreement like those of the others.
         self._announced_sets[self._me.replica] = frozenset(founders)
         self._form_if_agreed()
         other_servers = [server for server in self._known_servers.values() if server.replica != self._me.replica]
         return MemberAnnouncement(self._cluster_size, (self._me, *other_servers))
 
     def on_announcement(self, message: MemberAnnouncement) -> None:
+        """Learn the servers that another one knows, and note which set it would choose from them. Ignore an
+        announcement for a cluster of another size, and an empty or oversized one."""
         if message.count != self._cluster_size or not message.members or len(message.members) > KNOWN_SERVERS_MAX:
             return
         for server in message.members:
@@ -199,7 +204,8 @@ class ClusterDiscovery:
         """Return whether the caller must now ask the reference for its list, and the listed servers for their cluster.
 
         `reaches_broker`: whether the broker has accepted our connection. Then the user gave the right host and key, and
-        a reference that does not answer is merely down. That time does not count against `JOIN_TIMEOUT`.
+        a reference that does not answer is merely down. That time does not count against `JOIN_TIMEOUT`, but the search
+        still ends after `JOIN_TIMEOUT_WITHOUT_REFERENCE`.
         """
         if now < self._next_round_at:
             return False
@@ -225,7 +231,8 @@ class ClusterDiscovery:
         self._addresses = [address for address in addresses if address][:ADDRESSES_MAX]
 
     def on_members(self, data: dict[str, Any]) -> None:
-        """Store the cluster id and the initial voters from the first valid reply to `members`."""
+        """Store the cluster id and the initial voters (`genesis`) from the first valid reply to `members`. If the reply
+        has another `APPLY_VERSION` (`apply`), only set `has_other_version`."""
         if self.initial_config is not None:
             return
         cluster = data.get("cluster")

@@ -61,16 +61,18 @@ class ReplicatedLog:
     """The log of a server: appends, reads and removes entries."""
 
     def __init__(self, stored_log: LogView, initial_config: Config, settings: Settings = DEFAULTS) -> None:
+        """`stored_log` reads the log on disk. This class never writes there: `take_writes` hands out the changes."""
         self._stored_log = stored_log
         self._settings = settings
 
         self.initial_config = initial_config
         """The voters with which the cluster was formed."""
         self.config = initial_config
-        """The current configuration: the latest in the log, committed or not."""
+        """The current *configuration* (the set of voters): the latest in the log, committed or not."""
         self.voters = _replica_ids(initial_config)
         """Replica ids of the current voters."""
         self._config_entries = [_ConfigEntry(index, config) for index, config in stored_log.configs()]
+        """Every entry that changes the voters, in the order of the log."""
         self._use_latest_config()
 
         last_batch = stored_log.last_batch()
@@ -107,6 +109,7 @@ class ReplicatedLog:
 
     def append_from(self, batch: Batch, first: int) -> None:
         """Append the entries of a received batch from the index `first` on, which must follow our last entry."""
+        # Each batch carries the chain hash at its end. A slice computes that anew from the hash before its start.
         self.append_batch(slice_batch(batch, first, batch.last, self.chain))
 
     def truncate(self, index: int, commit_index: int) -> None:
@@ -163,7 +166,7 @@ class ReplicatedLog:
         return position.index <= self.last.index and self.position_at(position.index) == position
 
     def batch_start(self, index: int) -> int:
-        """Return the first index of the batch that contains `index`."""
+        """Return the first index of the batch that contains `index`, or 1 if the log has no such entry."""
         batch = self._batch_at(index)
         return batch.first if batch else 1
 
@@ -176,6 +179,7 @@ class ReplicatedLog:
             return 0
         if index == batch.last:
             return batch.chain
+        # Inside a batch: the function of `wire.log` with the same name continues the hash of the previous batch.
         return chain_at(batch, index, chain_before=self.chain_at(batch.first - 1))
 
     def entry(self, index: int) -> Entry | None:
@@ -200,7 +204,8 @@ class ReplicatedLog:
     def read_range(self, after: int, upto: int, bytes_max: int | None = None) -> tuple[Batch, ...]:
         """Return the entries after index `after`, up to index `upto`, still encoded.
 
-        Stop earlier if they reach `batch_bytes` bytes. With a lower `bytes_max`, stop there, even inside a batch.
+        Stop after the batch with which they reach `bytes_max`, by default `Settings.batch_bytes`. If `bytes_max` is
+        lower than that default, a batch that exceeds it alone is cut, but keeps at least one entry.
         """
         if bytes_max is None:
             bytes_max = self._settings.batch_bytes
@@ -304,7 +309,8 @@ class ReplicatedLog:
         bytes_max = self._settings.window_bytes
         if len(self._window) <= batches_max * WINDOW_SLACK and self._window_bytes <= bytes_max * WINDOW_SLACK:
             return
-        removable_count = bisect_right(self._window_starts, self.durable_index) - 1  # these are on disk
+        # The batches before the one that contains `durable_index` are wholly on disk.
+        removable_count = bisect_right(self._window_starts, self.durable_index) - 1
         removed_count = 0
         for batch in self._window[: max(0, removable_count)]:
             if len(self._window) - removed_count <= batches_max and self._window_bytes <= bytes_max:
@@ -321,6 +327,7 @@ def adopt_batch(log: ReplicatedLog, batch: Batch, commit_index: int) -> int:
     Skip the entries that the log already contains, and truncate the log at the first entry that differs.
     """
     index = batch.first
+    # All entries of a batch have one epoch, and two entries with the same index and epoch are the same entry.
     while index <= min(batch.last, log.last.index) and log.position_at(index).epoch == batch.epoch:
         index += 1
     if index > batch.last:

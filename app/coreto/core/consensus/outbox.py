@@ -71,7 +71,9 @@ class PeerOrigin(msgspec.Struct, frozen=True):
     """The origin of a request that a follower forwarded."""
 
     peer: str
+    """The follower's replica id."""
     number: int
+    """The follower's number for the request, by which it recognises the reply."""
 
 
 class DirectOrigin(msgspec.Struct, frozen=True):
@@ -127,6 +129,7 @@ class Outbox:
         """Values for the next disk write, such as our promise, by their key on disk."""
         self._last_write_started = 0
         self._last_write_finished = 0
+        """Disk writes are numbered from 1. One is under way while this is less than `_last_write_started`."""
         self.peer_names: dict[str, str] = {}
         """The name of each server that we have connected to, by replica id."""
         self.cause: PeerMessage | None = None
@@ -151,6 +154,8 @@ class Outbox:
     def answer(self, origin: Origin, incoming: Incoming, data: _ReplyData, code: str = "ok", index: int = 0) -> None:
         """Answer a client's request, on the way by which it came.
 
+        `incoming` is the decoded request; the reply takes its form (`shape`) and its service from it.
+
         `data` is for the client. `code` and `index` are for a broker or follower in between: the outcome, by which it
         decides whether to try again, and the log index that the answer reflects.
         """
@@ -161,7 +166,7 @@ class Outbox:
             answers.append((origin, incoming, data, code, index))
         elif isinstance(origin, DirectOrigin):
             self._ready.append(partial(self._make_direct_reply, origin, incoming, data))
-        else:
+        else:  # a `PeerOrigin`
             self._ready.append(partial(self._make_forward_reply, origin, incoming, data, code, index))
 
     def flush_answers(self) -> None:
@@ -196,11 +201,12 @@ class Outbox:
         self._ready.append(lambda now: AskServer(address, number, request, self._lamport.send(), self._clock.read(now)))
 
     def report(self, event: Event) -> None:
+        """Write an event to the journal, with the id of the message that is being handled as its cause."""
         cause = peer_message_id(self.cause) if self.cause is not None else ""
         self._ready.append(Report(msgspec.structs.replace(event, cause=cause)))
 
     def emit(self, effect: Effect) -> None:
-        """Add an effect that needs no Lamport value, such as a new connection."""
+        """Add an effect that needs no Lamport value, such as a new connection. A `Connect` also fills `peer_names`."""
         if isinstance(effect, Connect) and effect.name and len(self.peer_names) < PEER_NAMES_MAX:
             self.peer_names[effect.replica] = effect.name
         self._ready.append(effect)
@@ -248,7 +254,7 @@ class Outbox:
             return
         if self._last_write_started > self._last_write_finished:
             self._held.append(_HeldMessages(self._last_write_started, self._awaiting_write))
-        else:
+        else:  # no write is under way, so all changes are on disk already
             self._ready.extend(self._awaiting_write)
         self._awaiting_write = []
 
@@ -296,6 +302,7 @@ class Outbox:
         return self._make_peer_message(origin.peer, reply, now)
 
     def _make_broker_frames(self, broker: str, answers: list[_BrokerAnswer], now: float) -> Iterator[Effect]:
+        """Encode the answers for one broker, in as many messages as the limit on a frame's size demands."""
         timestamp = self._clock.read(now)
         items = [
             AnswerItem(origin.number, code, index, self._encode_reply(incoming, data, timestamp), origin.copy)

@@ -96,8 +96,9 @@ class ClusterCheck:
         own_servers: Mapping[str, str] | None = None,
         allowance: float = 0.0,
     ) -> None:
-        """`known`: the latest list of servers. `own_servers`: other addresses of those on this computer. `allowance`:
-        seconds that a slow network adds to every wait."""
+        """`known`: the latest list of servers. `memory`: from the previous check. `processes`: the supervisor's report,
+        if there is a supervisor. `own_servers`: other addresses of the servers on this computer. `allowance`: seconds
+        that a slow network adds to every wait."""
         self._began_at = now
         self._former = memory
         self._processes = processes
@@ -112,6 +113,7 @@ class ClusterCheck:
         self._skipped = frozenset(name for name, state in states.items() if state != "running")
         """The programs that are not asked, because the supervisor reports them as stopped."""
         self._asked_at: dict[Question, float] = {}
+        """When each question was last sent. `_unanswered` has those without a reply since then."""
         self._unanswered: set[Question] = set()
         self._answering: set[str] = set()
         """The targets that have answered at least once in this check."""
@@ -120,6 +122,7 @@ class ClusterCheck:
         self._confirmation: Observation | None = None
         self._first_confirmed_at = inf
         self._broker: BrokerPath = "silent"
+        """What has come through the broker so far. `BrokerPath` explains the five values."""
         self._listed: tuple[str, ...] | None = None
         self._is_external = False
         self._ticked_at = now
@@ -152,6 +155,7 @@ class ClusterCheck:
             self._on_list(data.get("list"))
             return
         if question == _PING:
+            # The broker runs. If nothing else has come through it, it is `stranded`: it reaches no server.
             self._broker = "stranded" if self._broker == "silent" else self._broker
             return
         server_list = take_server_list(data)
@@ -161,8 +165,10 @@ class ClusterCheck:
             self._on_broker_reply(question, data, has_coordinator=bool(status.voters and status.hears_coordinator))
             if status.cluster not in ("", self._cluster):  # the broker decides which cluster is ours
                 self._enter_cluster(status.cluster)
+        # A reply without voters is an error, or not from one of Coreto's servers. Ignore it, and other clusters.
         if not status.voters or self._cluster not in ("", status.cluster):
             return
+        # Only a reply at the server's own port counts. One through the broker does not show that we reach that port.
         if question.target == status.name:
             self._answering.add(status.name)
         self._statuses[status.name] = Observation(now, status)
@@ -239,6 +245,7 @@ class ClusterCheck:
         )
 
     def memory(self) -> Memory:
+        """Return what the next check needs. A member that has left the reference's list is forgotten."""
         silent = frozenset(question.target for question in self._asked_at) - self._answering
         addresses = {name: address for name, address in self._addresses.items() if name in self.state.voters}
         members = self._former.members.union(self.state.voters, self.state.learners)
@@ -253,6 +260,7 @@ class ClusterCheck:
         """
         questions = [_LIST] if self._is_external else [_CONFIRM, _LIST, *self._questions_for_voters()]
         is_confirmed = self.state.service == "working" and self._broker == "works"
+        # The confirmation is late, was answered without success, or cannot come because the broker is stopped.
         is_overdue = (
             now - self._began_at >= GLANCE_SECONDS or _CONFIRM not in self._unanswered or BROKER in self._skipped
         )
@@ -294,6 +302,7 @@ class ClusterCheck:
         """Return a request for a confirmation that bypasses the broker, if a server that hears a coordinator has
         answered. It goes to the one with the newest epoch: the coordinator if possible, or else a follower, which
         forwards it."""
+        # Each is (epoch, whether it coordinates, its question), so that `max` prefers them in this order.
         believers = [
             (status.epoch or 0, status.is_coordinator, question)
             for question in self._asked_at
@@ -318,8 +327,9 @@ class ClusterCheck:
         return self._asked_at.get(question, -inf) + pause
 
     def _awaits_figures(self) -> bool:
-        """Whether we cannot say yet how far some live voter is behind. For a voter whose port we do not reach, we trust
-        the coordinator's figure only after the voter has answered the coordinator during this check."""
+        """Whether we cannot say yet how many entries some live voter lacks (its *figure*, `Voter.behind`). For a voter
+        whose port we do not reach, we trust the coordinator's figure only after the voter has answered the coordinator
+        during this check."""
         return any(
             voter.state == "alive" and voter.has_replied and voter.behind is None
             for voter in self.state.voters.values()

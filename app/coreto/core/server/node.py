@@ -237,6 +237,8 @@ class Node:
         self._outbox.cause = None
         state_after = (replica.role, replica.coordinator, replica.promised, self.log.config)
         is_routine = message_type in (Append, AppendAccepted) and state_after == state_before
+        # `is_idle`: nothing has changed for `Settings.idle_after`. `record` is true for a heartbeat that repeats its
+        # sender's previous one. Such a message leaves `_pause` as it is, so a quiescent server stays so.
         brings_no_news = is_routine and self._heartbeats.is_idle and self._repeated_heartbeats.record(message)
         if not is_routine:
             self._pause.end()
@@ -247,6 +249,7 @@ class Node:
     def on_backend(self, message: BackendMessage, now: float) -> None:
         """Handle a message from the broker."""
         self.lamport.receive(message.clock)
+        # `Work` brings clients' requests. `is_established`: we are the coordinator, and our noop is committed.
         if isinstance(message, Work) and self.replica.is_established:
             self._pause.on_routine(now)
         else:
@@ -447,6 +450,7 @@ class Node:
             self.replica.flush(now)
             self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
+        # `pending_sessions`: the sessions of brokers whose entries we proposed as coordinator, and have not confirmed.
         if self._intake.pending_sessions and not self.replica.is_coordinating:
             # Another coordinator may replace these entries; the broker repeats its request.
             self._intake.pending_sessions.clear()
@@ -456,7 +460,7 @@ class Node:
         if self._may_apply_later:  # case 1
             self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
             return
-        if self.replica.reports.is_detailed:
+        if self.replica.reports.is_detailed:  # the journal wants every applied entry
             self._state_reports.report(now)
         is_applying = self.is_applying
         if is_applying and self.log.has_writes and not self._has_postponed_apply:  # case 2
@@ -562,7 +566,8 @@ class Node:
 
     @property
     def _may_apply_later(self) -> bool:
-        """Whether we are a busy follower whose state nobody waits for. It applies entries when its timers run."""
+        """Whether we are a busy follower whose state nobody waits for: no request is pending, and nobody may be
+        watching the events live (`is_watched`). It applies entries when its timers run."""
         replica = self.replica
         is_busy_follower = self._pause.is_on and replica.coordinator_state is None
         return is_busy_follower and not self.requests.has_pending and not replica.reports.is_watched
@@ -631,11 +636,13 @@ class Node:
         self._join_elections(now)
 
     def _on_append(self, message: Append, now: float) -> None:
+        # An APPEND carries the state hash on which the servers agree. If ours contradicts it, we halt.
         if self._divergence.verify(message.state_hash, is_disputed=message.is_disputed):
             self._follower.on_append(message, now)
             self.snapshot.begin_if_behind(now)
 
     def _on_append_accepted(self, message: AppendAccepted, now: float) -> None:
+        # Remember what the peer has promised and acknowledged (`match`), to notice if it returns with an older disk.
         self._peer_memory.record(message.sender, message.incarnation, message.epoch, message.match)
         self._divergence.hashes.record_peer(message.sender, message.state_hash, is_unverified=message.is_unverified)
         self.replica.on_append_accepted(message, now)
@@ -650,6 +657,8 @@ class Node:
         )
 
     def _on_prepare(self, message: Prepare, now: float) -> None:
+        """Handle a candidate's request for our vote. We may vote only after a majority has accepted our HELLO (D6);
+        until then the candidate gets a HELLO instead."""
         if self._handshake.is_complete:
             self._promiser.on_prepare(message, now)
         else:
@@ -679,11 +688,13 @@ class Node:
 def _make_replica(context: Context, election: Election, stored: StoredState, *, is_streamed: bool) -> Replica:
     replica: Replica
     if is_streamed:
+        # `stored.stream`: the number of the last message read from the stream, and the index of its last entry.
         replica = StreamReplica(context, election, stored.promised, stored.handover_delay, stored.stream or (0, 0))
     else:
         replica = Replica(
             context, election, stored.promised, max(stored.commit, stored.checkpoint), stored.handover_delay
         )
     replica.published_index = stored.published
+    # `rebuilds_to` is the last log index that discarded tables included, or 0 if none were discarded.
     replica.is_rebuilding = stored.checkpoint < stored.rebuilds_to
     return replica
