@@ -31,6 +31,8 @@ DELAY_MIN, DELAY_MAX = 0.3, 1.5
 COPY_DELAY_MIN = 0.01
 """The fewest seconds by which a duplicate follows its original."""
 LINK_FAULT_SECONDS_MAX, PARTITION_SECONDS_MAX, DOWNTIME_MAX = 3.0, 4.0, 3.0
+"""The most seconds that a drawn link fault, partition or downtime lasts. A *downtime* runs from a crash to the
+restart."""
 LONG_DOWNTIME_MAX = 30.0
 """Takes the place of `DOWNTIME_MAX` in a run with `Schedule.is_long`."""
 TRIGGER_SECONDS = 1.5
@@ -97,6 +99,7 @@ class Trigger(Enum):
     AT_ONCE = auto()
     AFTER_SEND = auto()
     AFTER_REPORT = auto()
+    """After the node has called `Node.report`, with which it tells the judge a result."""
 
 
 @dataclass(frozen=True)
@@ -151,6 +154,8 @@ class Schedule:
 
     @property
     def has_crashes(self) -> bool:
+        # A strike consists of moves, and a move's `harm` is its kind of fault. The `RESTART_HARMS` are the crashes that
+        # a restart follows.
         harms = {move.harm for strike in self.strikes for move in strike.moves}
         return any(isinstance(fault, Crash) for fault in self.faults) or bool(harms & {*RESTART_HARMS, Harm.KILL})
 
@@ -177,7 +182,11 @@ FaultSource = Callable[[Random, range, float], list[Fault]]
 
 
 def draw_faults(random: Random, nodes: range, sources: Sequence[FaultSource]) -> tuple[Fault, ...]:
-    """Draw faults in bursts, because most bugs need several at once. Half of the runs begin with a burst."""
+    """Draw faults in bursts, because most bugs need several at once. Half of the runs begin with a burst.
+
+    A *burst* is one to four draws from `sources`, all for the same time. The sources are the functions below, from
+    `losses` to `partitions`.
+    """
     if not sources:
         return ()
     faults: list[Fault] = []
@@ -222,6 +231,7 @@ def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
 
     If it forgets what it has promised to one group, it can give the other group a majority too.
     """
+    # Shuffle the nodes. The first is the bridge; the two halves of the others lose all messages to each other.
     bridge, *others = random.sample(nodes, len(nodes))
     middle = len(others) // 2
     duration = _draw_duration(random)
@@ -233,6 +243,7 @@ def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
 
 
 def partitions(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Cut off at most half of the nodes from the others."""
     side = random.sample(nodes, random.randint(1, len(nodes) // 2))
     return [Partition(time, _seconds(random, 1.0, PARTITION_SECONDS_MAX), frozenset(side))]
 
@@ -249,11 +260,13 @@ def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ..
 
 @lru_cache(maxsize=64)
 def _latency(seed: int, lower_node: int, higher_node: int) -> float:
+    # Each link has its own generator, so its latency does not depend on what else has been drawn.
     return round(Random(f"{seed}/latency/{lower_node}/{higher_node}").uniform(LATENCY_MIN, LATENCY_MAX), 3)
 
 
 @lru_cache(maxsize=1)
 def _clock_readings(seed: int) -> list[int]:
+    """Return a different whole number of seconds, from 100 to 110, for each node of the largest cluster."""
     return Random(f"{seed}/clocks").sample(range(100, 111), max(NODE_COUNTS))
 
 

@@ -55,15 +55,18 @@ class Solution:
         self.path = path
         self.lines = source.split("\n")
         self.monitor = monitor or Monitor(path)
+        """Follows her code while it runs, and remembers a *refusal*: something forbidden that it has tried."""
         self.console = Console(self.monitor, terminal)
         self._tree = self._parse(source)
         self.generator = LazyRandom(0)
+        """The source of the module `random` that her code imports. `NodeDriver` seeds it."""
         self.uses_statistics = imports_module(self._tree, "statistics")
         """That module draws from the real `random`, not from `generator`, so `NodeDriver` must seed both."""
         self._module = self._execute()
         self.node_class = self._find_node_class()
         self._check_handlers()
         self.shared_state = Snapshot(self._module)
+        """Her variables outside the nodes as they are after loading, for `check_nothing_is_shared`."""
 
     def failure_of(self, error: BaseException) -> Failure:
         """Explain an exception that came out of her code.
@@ -76,6 +79,7 @@ class Solution:
         line = self.monitor.line_of(error)
         if isinstance(error, UnavailableModuleError):
             return Failure("import", str(error), line=line)
+        # Python begins the message about wrong arguments with the method's name, as in "Node.send() missing …".
         for action, form in ACTION_FORMS.items():
             if isinstance(error, TypeError) and str(error).startswith(f"Node.{action}() "):
                 sentence = _(
@@ -123,6 +127,8 @@ class Solution:
             _fail("syntax", sentence, getattr(error, "lineno", None))
 
     def _execute(self) -> ModuleType:
+        """Run the top level of her file as a new module. It has its own builtins, which control its imports and refuse
+        files and the keyboard."""
         file_name = self.monitor.file_name
         module = ModuleType(MODULE_NAME)
         replaced = {
@@ -137,6 +143,7 @@ class Solution:
         sys.modules[MODULE_NAME] = module  # `dataclasses` looks for it there
         # The debugger shows these lines. It could not read a file in an old Windows encoding itself.
         linecache.cache[file_name] = (0, None, [f"{line}\n" for line in self.lines], file_name)
+        # Inserts calls that make the order of loops repeatable, and show the monitor the exceptions that she catches.
         rewrite(self._tree)
         random.seed(0)
         try:
@@ -144,7 +151,7 @@ class Solution:
                 exec(compile(self._tree, file_name, "exec", dont_inherit=True), vars(module))
         except BaseException as error:
             raise FailureError(self.failure_of(error)) from None
-        if refusal := self.monitor.take_refusal():
+        if refusal := self.monitor.take_refusal():  # her code has caught the exception of a refusal
             raise FailureError(refusal)
         return module
 
@@ -166,7 +173,7 @@ class Solution:
         own_names = [name for name in dir(self.node_class) if not hasattr(Node, name)]
         for name in HANDLERS:
             handler, model = getattr(self.node_class, name), getattr(Node, name)
-            if handler is model:
+            if handler is model:  # she has not overridden it; perhaps under a similar name
                 for misspelt in difflib.get_close_matches(name, own_names, n=1, cutoff=0.85):
                     sentence = _("Nothing calls {wrong}. Did you mean {right}?", wrong=misspelt, right=name)
                     _fail("handler", sentence, self.line_of(misspelt))
@@ -199,7 +206,7 @@ def _defines(node: ast.AST, name: str) -> bool:
 
 
 def _is_plain_function(handler: Callable[..., object], parameters: list[str]) -> bool:
-    """Whether a call with these parameters runs the handler's body."""
+    """Whether a call with these parameters runs the handler's body. An `async def` or a generator would not run it."""
     try:
         inspect.signature(handler).bind(*parameters)
     except TypeError:

@@ -169,10 +169,8 @@ class ConversationStore(Protocol):
         """
 
     def mark_place(self, user: str, place: str = "", *, read: int = 0, joined: bool | None = None) -> Mapping[str, Any]:
-        """Store how far a user has read a conversation, or that the user has joined or left it.
-
-        `read` is a log index. An empty `place` means all conversations.
-        """
+        """Store how far a user has read a conversation (`place`), or that the user has joined or left it. `read` is a
+        log index; 0 changes nothing, and neither does a `joined` of None. An empty `place` means all conversations."""
 
 
 class ChatConnection(ConversationStore, Protocol):
@@ -180,9 +178,10 @@ class ChatConnection(ConversationStore, Protocol):
 
     address: str
     codes: Codes
+    """The codes (passwords) of the protected names that this connection knows."""
 
     def protect(self, user: str, code: str = "") -> str:
-        """Protect a name; return its code."""
+        """Protect a name, so that only those who have its code can use it; return that code."""
 
     def claim(self, user: str, code: str) -> Mapping[str, Any]:
         """Ask the teacher to make `code` the code of a protected name. The reply has the `digits` by which the teacher
@@ -220,7 +219,8 @@ class ChatConnection(ConversationStore, Protocol):
         """Rename or delete a channel that `user` created, or change its topic."""
 
     def channel_topics(self) -> Mapping[str, str]:
-        """Return the topic of each channel that has one."""
+        """Return the topic of each channel that has one. Here a topic is the line that describes a channel; in `follow`
+        it is the name of a channel or a user."""
 
     def topic_authors(self) -> Mapping[str, str]:
         """Return the user who set the topic of each channel that has one."""
@@ -235,7 +235,8 @@ class ChatConnection(ConversationStore, Protocol):
         """Publish a message in a channel; the reply contains its `seq`."""
 
     def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> Mapping[str, Any]:
-        """Send a direct message; the reply contains its `seq`. For `warn`, see `wire.services.DirectText`."""
+        """Send a direct message from `src` to `dst`; the reply contains its `seq`. With `warn`, it is refused if the
+        name `dst` may have passed to another person since the sender's last message to it."""
 
     def history(
         self,
@@ -302,7 +303,7 @@ class ChatConnection(ConversationStore, Protocol):
         """
 
     def survey(self) -> Sequence[SurveyedServer]:
-        """Return the status of every live server."""
+        """Ask each live server for its `status`. One that does not reply is in the result too, with an `error`."""
 
     def check_cluster(
         self, memory: CheckMemory | None = None, processes: Processes | None = None, *, is_regular: bool = False

@@ -33,11 +33,13 @@ STOP_SECONDS = 4.0
 """Maximum seconds until a server has stopped; after that it is killed."""
 FAILURES_MAX, FAILURE_SECONDS = 3, 30.0
 """A server stays down after it has exited with an error this many times in a row, each time within these seconds."""
+# The files in a server's folder. `_OUTPUT` is its standard error, and the locked file of the header.
 SETTINGS = "settings.conf"
 LOG = "log"
 _OUTPUT = "output"
 _PID = "pid"
 _TAIL_BYTES = 4096
+"""How much of the end of a file is searched for an error message."""
 _KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
 
 
@@ -57,7 +59,10 @@ class NatsServer:
         self._on_mark = on_mark
         self._process: subprocess.Popen[bytes] | None = None
         self._should_run = False
+        """True from `start` until `stop` or `kill`, or until the server is *given up*: it has failed too often, or
+        could not be started at all."""
         self._is_suspended = False
+        """Whether we have paused the process. The pause may not have taken effect yet."""
         self._unconfirmed_mark: Mark | None = None
         self._lock = threading.Lock()
         self._started = threading.Event()
@@ -129,11 +134,11 @@ class NatsServer:
         self._stop_with_signal("SIGKILL")
 
     def stop(self) -> None:
-        self.resume()
+        self.resume()  # a paused process would not react to SIGTERM
         self._stop_with_signal("SIGTERM")
 
     def join(self) -> bool:
-        """Wait until the process has exited. Kill it if that takes too long."""
+        """Wait until the process has exited. Kill it if that takes too long, so the result is always True."""
         if self._process is not None:
             wait_or_kill(self._process, STOP_SECONDS)
         return True
@@ -151,7 +156,7 @@ class NatsServer:
         self._is_suspended = False
         (self._folder / _PID).unlink(missing_ok=True)
         with (self._folder / _OUTPUT).open("wb") as output:
-            try_lock(output)
+            try_lock(output)  # the child inherits the lock, and keeps it when we close the file
             devnull = subprocess.DEVNULL
             self._process = subprocess.Popen(
                 command, stdin=devnull, stdout=devnull, stderr=output, **detached_options()
@@ -162,6 +167,7 @@ class NatsServer:
 
     def _last_error(self) -> str:
         """Return the server's own error message: from its standard error, else from its log, else its exit status."""
+        # The first line of the output's tail, or the last line that NATS has logged as fatal or as an error.
         for name, pattern in ((_OUTPUT, r"\A\s*(.+)"), (LOG, r"\[(?:FTL|ERR)\] (.+)")):
             with suppress(OSError), (self._folder / name).open("rb") as file:
                 size = file.seek(0, os.SEEK_END)

@@ -56,6 +56,7 @@ READINGS_MAX = 60
 DRAIN_MAX = 64
 """Maximum messages that are read in one turn."""
 INCARNATION_BYTES = 4
+"""Random bytes in `EventBatch.incarnation`."""
 _WAKE = b""
 """The command that wakes the thread; any other is the address of a new first machine."""
 
@@ -73,6 +74,7 @@ class EventBatch(msgspec.Struct, frozen=True):
     is_running: bool = False
     """False while the server is killed or stopped, and its program waits for `START`."""
     lines: list[msgspec.Raw] = []
+    """Each is a `Line`, already encoded as JSON."""
     ends: bool = False
     """Whether this is the last report before the program exits."""
 
@@ -108,6 +110,7 @@ class Reporting(Worker):
         """The latest report. The first one has no events, because their times cannot be converted before a confirmation
         has brought the other computer's time."""
         self._is_confirmed = False
+        """Whether `coreto up` has confirmed `_report`. Only then may the next one leave."""
         self._sent_at = float("-inf")
         self._confirmed_at = self._last_turn_at = time.monotonic()
         self._clock = RemoteClock()
@@ -152,6 +155,8 @@ class Reporting(Worker):
             self.send_command(_WAKE)
 
     def open(self) -> None:
+        # With a cluster key, use the port for programs that have it. Without one, the routing id of the connection
+        # proves that the cluster's owner runs this program.
         journal_address = inner_address(self._address, self._key)
         connection_name = self._owner.new_peer_id(journal_address) if self._owner and not self._key else b""
         self._socket = self.listen(
@@ -159,7 +164,8 @@ class Reporting(Worker):
         )
 
     def on_message(self, message: bytes) -> None:
-        """After a take-over, `message` is the address of the new first machine: report to that one from now on."""
+        """Handle a command that another thread has given to `send_command`. Any but `_WAKE` is the address of the new
+        first machine after a take-over: report to that one from now on."""
         if message == _WAKE:
             return
         self._address = with_host(self._address, message.decode())
@@ -178,7 +184,7 @@ class Reporting(Worker):
         return self._sent_at + REPEAT_SECONDS
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Carry out commands, and send a report if one is due."""
+        """Carry out commands, send a report if one is due, and notice if the server is alone."""
         # If this program was suspended, the missing confirmations say nothing about `coreto up`. Give it half of
         # `ALONE_SECONDS` to answer.
         if now > self._last_turn_at + SUSPENDED_SECONDS:
@@ -196,13 +202,14 @@ class Reporting(Worker):
             else:
                 self._send_report(now)
         if now >= self._confirmed_at + ALONE_SECONDS:
-            self._confirmed_at = now
+            self._confirmed_at = now  # no confirmation: this only starts the next `ALONE_SECONDS`
             self._end_faults()
             if not self.is_alone:
                 self.is_alone = True
                 self.on_alone()
 
     def close(self) -> None:
+        """Send the last report, without waiting for its confirmation. It gets `REPORT_SECONDS` to leave."""
         self._socket.linger = int(REPORT_SECONDS * 1000)
         self._send_next_report(time.monotonic(), ends=True)
 
@@ -269,6 +276,7 @@ class RemoteClock:
         `remote_time`: the Unix time in its reply. `sent_at` and `received_at`: when we sent the request and received
         the reply, on our monotonic clock.
         """
+        # Our own Unix time in the middle of the round trip, when the other computer presumably read its clock.
         local_time = time.time() - time.monotonic() + (sent_at + received_at) / 2
         self._readings.append(_ClockReading(round_trip=received_at - sent_at, offset=remote_time - local_time))
 

@@ -66,9 +66,12 @@ class OutputQueue:
         self._queued_bytes = 0
         self._skipped_lines = 0
         self._error: OSError | None = None
+        """The error of the latest write, or None if that has succeeded."""
         self._has_reported_error = False
         self._has_thread = False
         self._changed = threading.Condition()
+        """Guards the queue and its counters. Notified when a chunk is added, when the queue gets empty, and at
+        `close`."""
         self._thread = ThreadGroup(self._thread_failed)
 
     def offer(self, data: bytes) -> None:
@@ -94,7 +97,8 @@ class OutputQueue:
                 raise self._error
 
     def drain(self) -> bool:
-        """Wait until everything is written, but not for an output that is blocked. Return whether it is written."""
+        """Wait until everything is written, but only until the oldest chunk has waited `BLOCKED_SECONDS`. Return
+        whether it is written."""
         with self._changed:
             if not self._chunks:
                 return True
@@ -133,6 +137,7 @@ class OutputQueue:
                 self._changed.wait_for(lambda: self._chunks or self._thread.stopping.is_set())
                 if self._thread.stopping.is_set():
                     return
+            # Without the lock, because this may block. The chunk stays queued meanwhile, so that `drain` waits for it.
             self._write_chunk(self._chunks[0])
             with self._changed:
                 self._queued_bytes -= len(self._chunks.popleft().data)
@@ -141,6 +146,8 @@ class OutputQueue:
                     self._changed.notify_all()
 
     def _write_chunk(self, chunk: _Chunk) -> None:
+        """Write all bytes. An error goes to the caller of `write` who waits for this chunk. If nobody waits, it is
+        reported through `notify`, once."""
         unwritten = memoryview(chunk.data)
         try:
             while unwritten:
@@ -148,7 +155,7 @@ class OutputQueue:
                 if written_bytes:
                     unwritten = unwritten[written_bytes:]
                 else:
-                    time.sleep(RETRY_SECONDS)
+                    time.sleep(RETRY_SECONDS)  # a full non-blocking file has taken nothing
             self._error = None
         except OSError as error:
             self._error = None if self._is_terminal else error  # a closed window is a normal end
@@ -283,6 +290,8 @@ def queued_streams(*, waits_at_end: bool) -> Iterator[None]:
     stdin, stdout, stderr = sys.stdin, sys.stdout, sys.stderr
     output_queue = OutputQueue("stdout", _unbuffered(stdout), notify)
     error_queue = OutputQueue("stderr", _unbuffered(stderr), notify)
+    # `notices` is the stream that `notify` above writes to. Standard output gets two streams on one queue: one that
+    # waits, and its `without_waiting`.
     sys.stderr = notices = _TextOutput(stderr, error_queue.offer)
     sys.stdout = _TextOutput(stdout, write_data, _TextOutput(stdout, output_queue.offer))
     sys.stdin = stoppable_input(stdin)

@@ -33,6 +33,7 @@ from coreto.wire.codec import typed_decoder
 INPUT, OUTPUT = 0, 1
 """File descriptors. Python's buffered streams are not used, because their locks could keep the process from exiting."""
 STUCK_EXIT_STATUS = 70
+"""The exit status of a child that has not stopped within `STOP_SECONDS` after the end of its input."""
 _READ_BYTES = 4096
 _PR_SET_PDEATHSIG = 1
 """Option of prctl(2) for the signal that a process gets when the thread that started it ends."""
@@ -84,7 +85,8 @@ class ParentPipes:
     def watch(self, on_command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
         """Start a thread that calls `on_command` with each line from the parent, and `stop` at the end of the input.
 
-        The process then has `STOP_SECONDS` to exit. If it does not, the thread ends it.
+        A line longer than `LINE_BYTES_MAX` counts as the end too. The process then has `STOP_SECONDS` to exit. If it
+        does not, the thread ends it.
         """
         _resume_when_parent_exits()
         self._thread.start("parent-commands", lambda: self._watch(on_command, stop))
@@ -112,7 +114,7 @@ class ParentPipes:
                 break
             self._unhandled += chunk
         stop()
-        threading.Event().wait(STOP_SECONDS)
+        threading.Event().wait(STOP_SECONDS)  # a plain sleep: a normal exit ends this thread meanwhile
         os._exit(STUCK_EXIT_STATUS)
 
 
@@ -164,6 +166,7 @@ class Child:
         """Whether we have sent SIGSTOP, and no SIGCONT since."""
         self._process = ChildProcess(arguments)
         self._reader = ThreadGroup(self._reader_failed)
+        """The thread that reads the child's output, and those of `_confirm_pause`."""
         self._reader.start(f"child-{name}", self._read_output)
 
     @property
@@ -178,7 +181,8 @@ class Child:
         return wait_for_event(self._ready, seconds, *tokens) and self.is_alive() and not self.reason
 
     def send_command(self, message: bytes) -> None:
-        """Send a command to the process. Do nothing if it has exited."""
+        """Send a command to the process. Do nothing if it has exited. A `Mark` for a process that we have suspended is
+        not sent, but confirmed by `_confirm_pause`."""
         if self._is_suspended and isinstance(command := decode_command(message), Mark):
             self._reader.start(f"pause-{self.name}", partial(self._confirm_pause, command.number))
         else:
@@ -225,10 +229,11 @@ class Child:
         self._process.end_input()
 
     def join(self, seconds: float = STOP_SECONDS) -> bool:
-        """Wait until the process has exited. Kill it if that takes more than `seconds`."""
+        """Wait until the process has exited. Kill it if that takes more than `seconds`, so the result is always
+        True."""
         self._process.wait(seconds)
         self._reader.close(None)
-        self.stop()
+        self.stop()  # the process is gone; this only closes our end of its input
         return True
 
     def cause(self) -> str:
@@ -260,5 +265,5 @@ class Child:
 
 
 def report_start_error(error: Exception) -> None:
-    """Report to the parent why a role did not start."""
+    """Report to the parent why a role did not start. An error of its database counts as a halt."""
     ParentPipes().report(ChildEnded(str(error), isinstance(error, StoreError)))

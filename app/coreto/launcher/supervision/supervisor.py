@@ -74,6 +74,7 @@ class Supervisor:
         self.description = description
         """What the roles match now."""
         self.runner = make_runner(RoleReports(self.on_event, self.on_mark, self._on_ended, events.files_scarce))
+        """Starts and stops the cluster's own roles, as threads or as processes."""
         self.joined: dict[str, JoinedServerHandle] = {}
         """The servers that were started with `coreto server`, and report here."""
         self.down_for_good: set[str] = set()
@@ -89,6 +90,8 @@ class Supervisor:
         self._configs: dict[str, RoleConfig] = {}
         self._restarts = Restarts()
         self._heartbeats = HeartbeatWindow(always=description.heartbeats)
+        # The injector carries out the user's faults, and so knows the state of each role: running, paused, killed or
+        # down. It must reach every role by name, whoever has started it.
         role_tables = cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats])
         every_role = ChainMap[str, Any](*role_tables)  # a live view: the three tables change
         self.injector = FaultInjector(
@@ -122,7 +125,10 @@ class Supervisor:
                 self.injector.handle(Pause(role.name))
 
     def start(self, description: ClusterDescription) -> None:
-        """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""
+        """Start all roles at once, and wait until they are ready. Raise the error of a role that fails.
+
+        The exception is a server that halts itself to protect its data: it stays down, and the others start.
+        """
         self.runner.check_capacity(len(description.identities))
         self.description = description
         self._configs = role_configs(description)
@@ -153,6 +159,7 @@ class Supervisor:
         outdated_names = [name for name in old_configs if commands_by_role.get(name) is None]
         # Stop the roles that are gone, or that no command can bring to their new configuration.
         self.runner.stop([name for name in outdated_names if name in self.runner.roles])
+        # `detailed`: the journal also records each message. Joined servers have no configuration here, so tell them.
         if description.detailed and not self.description.detailed:
             for server in self.joined.values():
                 server.send_command(encode_command(RecordMessages()))
@@ -164,6 +171,7 @@ class Supervisor:
             self.injector.forget(name)
             self._stop_events.pop(name, None)
             self._announce_gone(name)
+            # A *resting* server does not run because its vote has gone to another machine.
             if name in description.resting:
                 self._report_rest(name)
         for name, commands in commands_by_role.items():
@@ -208,6 +216,7 @@ class Supervisor:
     def on_event(self, event: Event) -> None:
         """Record an event of a role. If the event shows that the coordinator has corrected clocks, end the /skew faults
         of those servers."""
+        # A round of the Berkeley algorithm. A clock has an `adjustment` if the coordinator sent it a correction.
         if isinstance(event, ClockRound) and event.agreed:
             corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]
             # The event does not say when the comparison began, so assume that it took as long as it may.
@@ -219,6 +228,7 @@ class Supervisor:
         self._events.record(event)
 
     def on_mark(self, name: str, number: int) -> None:
+        """Pass on that a role has carried out all commands up to the injector's `Mark` with this number."""
         self.injector.on_mark(name, number)
 
     def _on_ended(self, name: str) -> None:
@@ -245,6 +255,8 @@ class Supervisor:
     def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
         """Add the end of a role to the journal. `cause`: the result of `FaultInjector.classify_exit`, in which `cut`
         means that an active fault has ended the role."""
+        # "given up" is a role that counted as down already, as after a failed start. An exit has a `final_message` if a
+        # restart would not help.
         if cause in ("killed", "cut"):
             reason = "killed"
         elif cause == "given up" or role_exit.final_message:
@@ -312,6 +324,7 @@ class Supervisor:
         """Start a role without waiting; `_finish_start` waits. `starting_names`: the roles that start together with
         it."""
         self.down_for_good.discard(name)
+        # "External" here only means that `runner` does not start it: a joined server, or a NATS server.
         external_server = self.joined.get(name) or self._nats.get(name)
         if external_server is None:
             self.runner.begin(self._config_of(name, starting_names))

@@ -33,8 +33,8 @@ class ReadPositionSync:
         self._index = 0
         """Log index up to which this prompt knows the changes at the user's other prompts."""
         self._counted_without: tuple[str, ...] = ()
-        """The users who were ignored at the last synchronization. The servers leave their messages out of the unread
-        counts, so after a change of this list the prompt asks for the counts of all conversations again."""
+        """The ignored users whose messages the servers left out of our present unread counts. If the user ignores
+        others, all counts are out of date, and the prompt asks for all conversations again."""
         self._last_action_at = float("-inf")
         """When the user last did something, apart from the login."""
         self.name_refusal = ""
@@ -74,16 +74,23 @@ class ReadPositionSync:
     def synchronize(
         self, servers: ConversationStore, open_conversation: str, joined: tuple[str, ...], ignored: tuple[str, ...]
     ) -> None:
-        """Send this prompt's changes, and apply the changes made at other prompts."""
+        """Send this prompt's changes, and apply the changes made at other prompts. `open_conversation`: the one on the
+        screen. `joined`: the user's conversations at this prompt, the most recent first. `ignored`: the users whose
+        messages do not count as unread."""
+        # This runs in a background thread, so the user may log out or change during a request. The two comparisons
+        # with `self._user` below test that the reply is still about the present user.
         user = self._user
         if not user:
             return
+        # All messages of the open conversation count as read, but only while the user is there. For a user who is away,
+        # "" says that no conversation is open.
         is_reading = time.monotonic() < self._last_action_at + READING_SECONDS
         try:
             self._send_changes(servers, user, open_conversation if is_reading else "", joined)
-            after = self._index if ignored == self._counted_without else 0
+            after = self._index if ignored == self._counted_without else 0  # 0 asks for all conversations
             state = servers.places(user, after=after, ignored=ignored)
         except ClientError as error:
+            # The name needs a code that this prompt lacks, or has lost its protection. Other errors are not shown.
             if error.rule in ("name_protected", "name_freed") and user == self._user:
                 self.name_refusal = str(error)
             return
@@ -107,6 +114,7 @@ class ReadPositionSync:
         for conversation in reversed(joined):
             if conversation not in self._joined or self._was_opened(conversation, joined):
                 join_changes[conversation] = True
+        # One request for each conversation in either dict. `read=0` and `joined=None` leave that part as it is.
         for conversation in dict.fromkeys([*read_positions, *join_changes]):
             try:
                 servers.mark_place(

@@ -36,7 +36,9 @@ class Notices:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._history: deque[ClusterNotice] = deque(maxlen=KEPT_MAX)
+        """All notices, also those that were not shown, for /log."""
         self._unshown: deque[str] = deque(maxlen=KEPT_MAX)
+        """The notices that wait to be shown; `take_news` returns them."""
         self._problem = ""
         """The latest problem in the notices, or an empty string if it has been resolved."""
         self._was_problem_shown = False
@@ -51,7 +53,7 @@ class Notices:
         self._known_voters: dict[str, VoterState] = {}
         """The latest state of each voter other than `unknown`."""
         self._is_closed: bool | None = None
-        """Whether the class is closed, as far as the user knows."""
+        """Whether the class is *closed*, so that only the teacher can write, as far as the user knows."""
         self._expected_closed: bool | None = None
         """The state of the class that the user is setting at this prompt, until a check finds it."""
 
@@ -119,6 +121,7 @@ class Notices:
         # This notice is shown even with `is_reported`: the reply to a command such as /kill names no new coordinator.
         if has_checked_before and new_view.coordinator and is_other_term:
             template = N_("{coordinator} is the coordinator now, in epoch {epoch}.")
+            # External servers report no voters. Their epoch is shown as a bare number, not as `2.s3`.
             epoch = epoch_name(new_view.epoch, new_view.coordinator if new_view.voters else "")
             self.add(_(template, coordinator=new_view.coordinator, epoch=epoch))
         for text in _voter_notices(baseline, new_view, self._known_voters):
@@ -131,6 +134,8 @@ class Notices:
             self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
 
     def _compare_class(self, view: ClusterView) -> None:
+        """Report that the teacher has closed or opened the class, unless the user did so here, or this is the first
+        check that knows the state."""
         is_closed = view.state.is_closed
         if is_closed is None:
             return
@@ -146,9 +151,11 @@ class Notices:
         former_cuts, cuts = cut_links(old_view.state), cut_links(state)
         for role, names in cuts.items():
             reported_names = self._cut_names.get(role, set())
+            # The previous check found all of these cut off too, and at least one has not been reported.
             if set(names) <= set(former_cuts.get(role, ())) and not set(names) <= reported_names:
                 self._cut_names[role] = reported_names | set(names)
                 self.add(link_warning(role, names))
+        # Report the repair only if a cut would show: all roles work, and the voters in question are alive.
         are_links_known = state.service == "working" and state.has_proxy and state.has_reference
         is_anybody_away = any(not names.isdisjoint(new_view.unhealthy_voters) for names in self._cut_names.values())
         if self._cut_names and not cuts and are_links_known and not is_anybody_away:
@@ -207,6 +214,8 @@ _STATE_NOTICES: dict[VoterState, str] = {
 
 
 def _voter_notices(old_view: ClusterView, new_view: ClusterView, known_voters: dict[str, VoterState]) -> list[str]:
+    """Return a notice for each voter whose state differs from its latest known one (`known_voters`). A new voter counts
+    as having been alive. If no state has changed but both counts have, return the new counts."""
     if old_view.epoch is None or not old_view.voters or not new_view.voters:
         return []
     counts = {"alive": new_view.alive, "total": new_view.total, "servers": voters_noun(new_view.state)}

@@ -134,14 +134,16 @@ def view_of(
     *,
     keeps_trying: bool = False,
 ) -> ClusterView:
-    """Describe a state. `silence`: why no server answers, if the caller knows more than the state. `keeps_trying`:
-    whether the caller checks regularly."""
+    """Describe a state. `faults`: the supervisor's report, or None without a supervisor. `offset`: see `ClusterView`.
+    `silence`: why no server answers, if the caller knows more than the state. `keeps_trying`: whether the caller checks
+    regularly."""
     if state.service == "silent":
         problems = [silence or _describe_silence(state, faults, keeps_trying=keeps_trying)]
     else:
         problems = _describe_problems(state, faults)
     problem, *other_problems = problems or [""]
     link_warnings = tuple(link_warning(role, names) for role, names in cut_links(state).items())
+    # A failure of the NATS stream is left out here: `_describe_outage` makes it the problem.
     machine_warnings = tuple(notice(event) for event in state.warnings if event is not state.stream_failure)
     return ClusterView(state, problem, link_warnings, machine_warnings, offset, tuple(other_problems))
 
@@ -191,6 +193,8 @@ def link_warning(role: str, names: Sequence[str]) -> str:
 
 def _describe_problems(state: ClusterState, faults: FaultsInForce | None) -> list[str]:
     """Return the sentences, the worst first."""
+    # With these three values the servers work, and about external ones we know too little. What can still be wrong is
+    # the broker, the proxy, the reference or an announcement.
     if state.writes in ("stored", "unsent", "misrouted") or state.service == "external":
         announcement = describe_announcement(state, has_supervisor=faults is not None)
         return list(filter(None, (*_describe_roles(state), announcement)))
@@ -198,6 +202,7 @@ def _describe_problems(state: ClusterState, faults: FaultsInForce | None) -> lis
 
 
 def _describe_outage(state: ClusterState) -> str:
+    """Say why the servers store nothing, or too slowly."""
     if state.stream_failure is not None:
         return notice(state.stream_failure)
     if state.writes == "slow":
@@ -216,6 +221,9 @@ def _describe_outage(state: ClusterState) -> str:
 
 
 def _describe_roles(state: ClusterState) -> Iterator[str]:
+    """Yield a sentence for each fault of the broker, the proxy and the reference. `BrokerPath` in
+    `core.health.observations` explains the values of `state.broker`. `has_proxy` and `has_reference` are None if
+    unknown, which gives no sentence."""
     if state.broker in ("refuses", "unconfirmed"):
         yield _("messages that go through the broker may fail")
     elif state.broker == "stranded":
@@ -241,6 +249,7 @@ def describe_announcement(state: ClusterState, *, has_supervisor: bool) -> str:
 def _describe_silence(state: ClusterState, faults: FaultsInForce | None, *, keeps_trying: bool) -> str:
     if state.voters and all(voter.state in ("killed", "paused", "down") for voter in state.voters.values()) and faults:
         return no_server_text([name for name, voter in state.voters.items() if voter.state == "paused"])
+    # The state of the broker according to the supervisor. If that is not known, assume that it runs.
     match next((role.state for role in faults.roles if role.name == "broker"), "running") if faults else "running":
         case "running" if keeps_trying:
             return _("No server answers. This prompt keeps trying, and says when they are back.")
@@ -253,12 +262,15 @@ def _describe_silence(state: ClusterState, faults: FaultsInForce | None, *, keep
 
 
 def _describe_lost_data(state: ClusterState) -> str:
+    """`lost_disks` are the voters whose data is missing, and `survivor` is a server that still has the log."""
     cause = plural(
         len(state.lost_disks),
         N_("no quorum: {names} came back without its data"),
         N_("no quorum: {names} came back without their data"),
         names=", ".join(state.lost_disks),
     )
+    # `stops` has the servers that have stopped by themselves. For these, the sentence speaks of an outdated disk
+    # instead of a blank one.
     if any(name in state.stops for name in state.lost_disks):
         cause = _(
             "no quorum: the newest data is missing on {names}, as on a frozen disk", names=", ".join(state.lost_disks)

@@ -106,10 +106,12 @@ CLOCK_HEADINGS = {
 
 
 def status_facts(status: Mapping[str, Any]) -> tuple[Fact, ...]:
-    """Return the status of a server as named values. Values about the whole cluster are left out."""
+    """Return the status of a server as named values, without those about the whole cluster. Only a coordinator's
+    status shows the learners."""
     hidden_keys = {"copies", "silences", "older_forms", "moderation", "reaches_proxy", "without_proxy", "index"}
     if status.get("role") != "coordinator":
         hidden_keys.add("learners")
+    # `conflict` says that somebody has announced another coordinator than the elected one. Show that as a sentence.
     if "conflict" in status:
         status = {**status, "conflict": conflict_of(status)}
     return tuple(Fact(key, _label(key), value) for key, value in status.items() if key not in hidden_keys)
@@ -127,7 +129,9 @@ def servers_table(
 ) -> Rows:
     """Return the table of /servers: each server that the reference lists or that votes, with its state and its log."""
     listed_by_name = {str(server.get("name")): server for server in listed_servers}
+    # No earlier survey is needed, because this table shows no rate.
     details = {row["name"]: row for row in server_rows((), reports, view)}
+    # The merged dict only serves to name each server once. `removed`: those stopped for losing their vote.
     names = [
         name for name in {**listed_by_name, **view.voters, **view.state.learners} if name not in view.state.removed
     ]
@@ -136,6 +140,7 @@ def servers_table(
         Column("state", _("state")),
         *(Column(key, _(SERVER_HEADINGS[key])) for key in ("rank", *_DETAIL_COLUMNS)),
         Column("address", _("address")),
+        # Shown only if the column of roles is empty, because that names the coordinator too.
         Column("coordinator", _("coordinator"), is_shown=not any(row.get("part") for row in details.values())),
     )
     silent_names = {report.name for report in reports if report.error}
@@ -151,6 +156,7 @@ def servers_table(
     for name in names:
         listing = listed_by_name.get(name, {})
         detail_cells = [_server_cell(key, details.get(name, {}).get(key)) for key in _DETAIL_COLUMNS]
+        # External servers report no voters. Then the reference's list says who coordinates.
         is_coordinator = name == view.coordinator if view.voters else listing.get("coordinator", False)
         state = _(STATE_LABELS[states[name]])
         address = read_address(listing) or None
@@ -187,6 +193,7 @@ def server_rows(
     # If the coordinator has not answered the survey, use its last index from the latest check.
     if not any(report.name == view.coordinator and not report.error for report in survey):
         newest_index = max(newest_index, view.state.last or 0)
+    # Who is a voter or a learner: the latest check (`view`) overrules what the surveyed servers say.
     measured = dict.fromkeys(view.state.learners, "learner") | dict.fromkeys(view.voters, "voter")
     memberships = _memberships(survey) | measured if survey else {}
     rows = [_server_row(report, earlier_reports.get(report.name), newest_index, memberships) for report in survey]
@@ -307,6 +314,7 @@ def risk_of(voters: Sequence[str], members: Members) -> str:
     machines = members.machines(voters)
     if len(machines) == 1:
         return ""
+    # How many computers can fail, whichever they are, before the voters lose their majority.
     if spare_count := may_fail(machines):
         return _(
             "With {total} voters on {machines} machines, everybody can write as long as this machine is on. Other "
@@ -329,6 +337,7 @@ def risk_of(voters: Sequence[str], members: Members) -> str:
 
 
 def _with_risk(message: str, members: Members) -> str:
+    """Add the warning of `risk_of`, but only if the loss of a single computer can stop the writes."""
     if may_fail(members.machines(members.voters)):
         return message
     risk = risk_of(members.voters, members)

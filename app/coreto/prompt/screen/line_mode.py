@@ -70,6 +70,8 @@ class LineMode:
         self._stderr = stderr
         self._as_data = as_data
         self._is_spoken = is_spoken
+        # A screen reader means that a person types. `max_wait`: the seconds after which a line that waits for the
+        # servers counts as stuck, so that a later line may overtake it.
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
         # With JSON, no line overtakes another, so the results keep the order of the lines.
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
@@ -81,8 +83,10 @@ class LineMode:
         self.leave_result: Leave | None = None
         """How the user left, or None before that."""
         self._days = DateSeparator()
+        """Remembers the day of the last message shown, so that a date line appears when the day changes."""
         self._output_lock = threading.Lock()
         self._output_error: OSError | None = None
+        """A failed write of the background thread, which `run` raises at the end."""
         self._awaits_line = False
         """Whether the main thread is waiting for the next line of input."""
         self.status = 0
@@ -132,6 +136,7 @@ class LineMode:
         for line in source:
             self.has_read = True
             self._awaits_line = False
+            # A banner is a question about a name, or a name's code, that stays until the next line.
             if self._session.name_dialogue.banner and not bare(line):  # Enter alone answers a banner
                 self.submit("")  # `lines_to_execute` skips blank lines
             yield line
@@ -171,13 +176,15 @@ class LineMode:
             if isinstance(result, Leave):
                 self.leave_result = result
         self._session.progress = ""
-        if self._session.is_watched:  # show notices now: after the next command, they might no longer be true
+        # `is_watched`: the cluster is checked regularly. Show the notices now, because after the next command they
+        # might be untrue.
+        if self._session.is_watched:
             self._show_notices()
         if banner := self._session.name_dialogue.banner:
             with self._output_lock:
                 write_lines(self._stderr, [visible(banner)])
         self._show_received()
-        while self._session.queued_commands:
+        while self._session.queued_commands:  # commands that this one has asked for on the user's behalf
             self.submit(self._session.queued_commands.popleft())
 
     def _report_overtaking(self) -> None:
@@ -196,6 +203,8 @@ class LineMode:
             write_lines(self._stdout, lines)
 
     def _show_received(self, limit: int | None = None) -> None:
+        """Write the messages that have arrived, and ring the bell for a mention or a direct message if the user has
+        turned it on (`view` has the options of /show). `limit` does not apply to JSON."""
         with self._output_lock:
             messages = self._session.take_received()
             if self._session.view.bell and any(
@@ -219,6 +228,7 @@ class LineMode:
                 self._output_error = error
 
     def _show_news(self) -> None:
+        """The regular job while a person types. It also repeats a failed login, once the cluster has a coordinator."""
         if login := self._session.take_postponed_login():
             self.submit(login)
         self._show_received(BURST_MESSAGES_MAX)

@@ -107,13 +107,18 @@ class TerminalPrompt:
         self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
         self._style = Style.from_dict(STYLES)
         self._captured = CapturedOutput(self._wake)
+        """Collects what any thread prints to stdout or stderr, until `_paint` writes it above the input line."""
         self._loop: asyncio.AbstractEventLoop
         self._needs_paint: asyncio.Event | None = None
         """Set if there may be something to paint; None while the event loop does not run."""
         self._days = DateSeparator()
+        """Remembers the day of the last message shown, so that a date line appears when the day changes."""
         self.leave_result: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
         self._queues = Lanes()
+        """Runs the lines in four queues: "chat", "cluster" (commands about the cluster), "here" (commands that need no
+        server, faults among them) and "leave" (/quit)."""
+        # `control` injects faults. When the supervisor has accepted one, a line such as /heal may overtake it.
         if session.control is not None:
             session.control.on_handed_over = self._queues.hand_over
         self._active_at = time.monotonic()
@@ -163,6 +168,7 @@ class TerminalPrompt:
             try:
                 async with asyncio.TaskGroup() as self._tasks:
                     self._line_tasks: set[asyncio.Task[None]] = set()
+                    """One task for each submitted line that has not finished."""
                     for command in first_commands:
                         self._submit(command, is_shown=False)
                     coroutines = [
@@ -203,7 +209,7 @@ class TerminalPrompt:
                 if self._queues.is_busy("chat"):  # Ctrl-D again: the user does not want to wait
                     self._cancel_commands()
                 return
-            for part in separate(line):
+            for part in separate(line):  # a paste of several commands becomes several lines
                 if bare(part) or self._session.name_dialogue.banner:  # Enter alone answers a banner
                     self._submit(part)
 
@@ -251,6 +257,8 @@ class TerminalPrompt:
             self._write_sentences("typed", f"{visible(self._session.user)}> {without_codes(line).strip(HIDDEN)}")
 
     def _show(self, line: str, outcome: Result | Exception) -> None:
+        """Write the result or the error of a line, in the event loop. First submit the commands that the line has
+        queued on the user's behalf."""
         self._session.progress = ""
         while self._session.queued_commands:
             self._submit(self._session.queued_commands.popleft())
@@ -332,6 +340,7 @@ class TerminalPrompt:
             check_count += 1
             if self._paint():  # the notices of this check, and those of other threads
                 self._wake()
+            # A login that has failed is repeated once the cluster has a coordinator.
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
             # Redraw only after a change: drawing costs more than anything else that an idle prompt does.
@@ -386,7 +395,7 @@ class TerminalPrompt:
             erase_when_done=True,
         )
         is_told_of_resizes = hasattr(signal, "SIGWINCH") and threading.current_thread() is threading.main_thread()
-        if is_told_of_resizes:
+        if is_told_of_resizes:  # then prompt-toolkit need not wake up to ask for the size
             prompt.app.terminal_size_polling_interval = None
         if folds_when_narrowed(os.environ):
             _find_folded_rows(prompt.app)
@@ -451,6 +460,7 @@ def _find_folded_rows(app: Application[str]) -> None:
         cursor = renderer._cursor_pos
         columns = app.output.get_size().columns
         if screen is not None and columns > 0:
+            # The last used column of each row above the cursor. Each full width of the window in it is one more row.
             widths = [max(screen.data_buffer[row], default=0) for row in range(cursor.y)]
             extra_rows = sum(width // columns for width in [*widths, cursor.x])
             renderer._cursor_pos = Point(cursor.x, cursor.y + extra_rows)
