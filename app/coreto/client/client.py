@@ -150,6 +150,7 @@ class Client:
         self._timestamp = timestamp
         self._settings = settings
         self._lamport = Lamport()
+        # The directory keeps what replies have said about the cluster: its id, and the addresses of its roles.
         self._directory = directory or Directory()
         self._config = ConnectionConfig(self.address, reference, through, timestamp, self._directory, name)
         self._session = Session(new_request_id, settings, self._directory.round_trips)
@@ -170,7 +171,7 @@ class Client:
         self.serves_chat = False
         """Whether the client belongs to a prompt or a tab, whose user cannot choose the arguments of its methods."""
         self.lists_all_conversations = True
-        """If not, `places` returns only the conversations that fit into one reply."""
+        """Whether `places` asks again for the conversations that did not fit into the first reply."""
         self.codes = Codes()
         """The codes of protected names. Each request carries the code of its user."""
         self._unconfirmed_codes = Codes()
@@ -324,6 +325,7 @@ class Client:
             raise ArgumentError(_("`channel` can name at most {limit} channels.", limit=CHANNELS_MAX))
         if user:
             arguments.check_one_name("user", user)
+        # From each name as the servers store it (its topic) to the name as the program has spelt it.
         names = {stored_name(str(name)): name for name in channels or [user]}
         start_seqs = arguments.start_seqs(after, list(names))
         state = self._subscription_state(names, start_seqs, is_direct=bool(user))
@@ -363,6 +365,7 @@ class Client:
             state.index = max(state.index, last_pages[first.topic].index)
             other_pages = read_other_pages(self.address, others, data)
             if others:
+                # A server that does not understand `others` sends no pages for them.
                 state.reads_others = other_pages is not None
             for other, page in zip(others, other_pages or (), strict=False):
                 if page and (page.messages or not page.more):  # otherwise the reply had no room for it
@@ -514,7 +517,7 @@ class Client:
         return seconds + self._directory.round_trips.allowance
 
     def _request_timeout(self, now: float) -> float:
-        """Return the seconds that a request which begins now may take."""
+        """Return the seconds that a request which begins now may take. Only a subclass's override needs `now`."""
         return self._settings.client_deadline
 
     def give_up(self, *, for_good: bool = False) -> None:
@@ -576,6 +579,7 @@ class Client:
         raise refusal_of(result.code, data, self._unreachable_text())
 
     def _no_reply_error(self, driver: SessionDriver, *, is_write: bool) -> ClientError:
+        # `driver.replied_at` is None before the first reply, and an empty string after one from the broker.
         has_ever_replied = driver.replied_at is not None
         if not has_ever_replied:
             return UnreachableError(

@@ -80,12 +80,14 @@ class Members(msgspec.Struct, frozen=True):
             return {LOOPBACK: list(voters)}
         machines: dict[str, list[str]] = {}
         for name in voters:
+            # The key is the voter's host, or its own name if the reference does not list it.
             machines.setdefault(hosts.get(name, name), []).append(name)
         return machines
 
 
 def may_fail(machines: Mapping[str, Sequence[str]]) -> int:
-    """Return how many computers can fail, no matter which, before the voters lose their majority."""
+    """Return how many computers can fail, no matter which, while the voters keep their majority. `machines` has the
+    voters of each computer (see `Members.machines`)."""
     voter_counts = sorted((len(voters) for voters in machines.values()), reverse=True)
     all_voters = sum(voter_counts)
     survivors = all_voters
@@ -127,6 +129,7 @@ class Membership:
         return self._change("remove", name_or_rank)
 
     def _change(self, service: str, name_or_rank: str) -> tuple[str, Members]:
+        """Request a change, and repeat it for up to `CHANGE_SECONDS` while it gets one of `TEMPORARY_REFUSALS`."""
         name, members = self.find(name_or_rank)
         self._wait_for_fresh_liveness(members)
         deadline = time.monotonic() + CHANGE_SECONDS
@@ -139,6 +142,7 @@ class Membership:
             cancellation.sleep(RETRY_SECONDS)
 
     def _request_change(self, service: str, name: str) -> Members:
+        """Ask the coordinator directly. If it lets only the teacher change the voters, ask again through the broker."""
         try:
             return self._ask_coordinator(service, name=name)
         except RefusedError as error:
@@ -276,7 +280,8 @@ def _refusal_with_code(code: str) -> RefusedError:
 
 
 def _candidates(live_servers: Sequence[ListedServer]) -> Sequence[ListedServer]:
-    """Return the servers that the reference lists as coordinators, or all servers if it lists none."""
+    """Return the servers that the reference lists as coordinators, or all that have an address if it lists none. Raise
+    `RefusedError` if it lists servers, but no address."""
     if live_servers and not any(server.address for server in live_servers):
         raise RefusedError(
             usable_advice(

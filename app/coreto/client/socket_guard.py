@@ -71,6 +71,7 @@ class SharedContext:
                 self._context.destroy()
 
     def _reset_after_fork(self) -> None:
+        """In a forked child, give up the parent's context, lock and users, so that `acquire` makes a new context."""
         if self._pid != os.getpid():
             if self._context is not None:
                 self._context.term()  # in a forked process, pyzmq only marks it as closed
@@ -99,6 +100,7 @@ class SocketGuard(Generic[Sockets]):
         self.is_closed = False
         self._owner = weakref.ref(owner)
         self._finalizer: weakref.finalize[[], object] | None = None
+        """Calls `close` when the owner is garbage collected. It is active only while sockets are open."""
 
     @property
     def given_context(self) -> Context | None:
@@ -111,7 +113,8 @@ class SocketGuard(Generic[Sockets]):
     ) -> Result:
         """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then.
 
-        Raise `InUseError` if another thread keeps them for `wait_seconds`. `shared` matters only if the sockets are not
+        Raise `InUseError` if another thread keeps them for `wait_seconds`, `ClosedError` after `close`, and
+        `ClientError` in a signal handler that has interrupted this method. `shared` matters only if the sockets are not
         open yet (see the table above).
         """
         self._reset_after_fork()
@@ -149,6 +152,8 @@ class SocketGuard(Generic[Sockets]):
                 self._close_sockets()
 
     def _run(self, work: Callable[[Sockets], Result], shared: SharedContext | None) -> Result:
+        """Call `work` with open sockets. After any exception but a `ClientError`, close them; the next use opens new
+        ones."""
         try:
             self.check_open()
             if self._must_replace_sockets:  # after a fork, or if a second Ctrl-C has interrupted the closing below

@@ -61,6 +61,8 @@ class Subscription:
         `RefusedError` if a channel was deleted or the name needs a code. After an error or Ctrl-C, the next call goes
         on at the same message."""
         seconds = math.inf if timeout is None else arguments.seconds("timeout", timeout)
+        # When this call began, and the latest fetch before it. At a timeout, the driver uses this to check that it has
+        # missed no earlier message.
         call = Call(time.monotonic(), self._state.fetch_count)
         while not self._guard.is_closed:
             try:
@@ -118,14 +120,16 @@ class Subscription:
         for task in self._waiting_tasks.copy():
             task.wake()
 
-    # The blocking front.
+    # Reading with blocking calls.
 
     def _fetch(self, call: Call, seconds: float) -> None:
-        """Return when there is an unread message, or the subscription is closed."""
+        """Return when there is an unread message, or the subscription is closed. Raise `TimedOutError` if `seconds`
+        have passed since the call began."""
         timeout_at = call.time + seconds
         try:
             while self._must_wait:
                 cancellation.check()
+                # Wait for another thread only `CHECK_SECONDS` at a time, so that a cancellation is noticed.
                 lock_seconds = min(max(0.0, timeout_at - time.monotonic()), CHECK_SECONDS)
                 try:
                     self._guard.use(partial(self._read, call=call, seconds=seconds), lock_seconds)
@@ -147,13 +151,14 @@ class Subscription:
     def _timeout_error(self, seconds: float, *, is_complete: bool) -> TimedOutError:
         """`is_complete`: False if the servers may have messages that could not be fetched in time."""
         sentences = [_("No message has arrived in {seconds} s.", seconds=f"{seconds:g}")]
+        # `outage` is a warning sentence while the cluster serves no requests, and else empty.
         if self._state.outage:
             sentences.append(self._state.outage)
         elif not is_complete:
             sentences.append(_("The cluster has not answered yet, so it may have messages."))
         return TimedOutError(" ".join(sentences), "timeout", "" if is_complete else "no_answer")
 
-    # The front for asyncio.
+    # Reading with asyncio.
 
     async def _fetch_async(self) -> None:
         """Like `_fetch`, without a time limit."""
@@ -173,7 +178,7 @@ class Subscription:
             while self._must_wait:
                 try:
                     deadline = self._guard.use(partial(self._turn, wait=wait), wait_seconds=0, shared=_ASYNC_CONTEXT)
-                except (InUseError, ClosedError):  # by another thread
+                except (InUseError, ClosedError):  # another thread is using the driver, or has closed it
                     deadline = time.monotonic() + CHECK_SECONDS
                 if deadline is not None:
                     self._must_yield = False

@@ -73,6 +73,7 @@ class ReadOutcome(Enum):
 class _PendingFetch(NamedTuple):
     fetch: PlannedFetch
     name_code: str
+    """The code of the protected name that we knew when the fetch was sent; see `_on_result`."""
 
 
 class SubscriptionDriver:
@@ -169,6 +170,7 @@ class SubscriptionDriver:
 
         If the plan still holds that fetch back, `_silent_since` is infinite, and only `client_deadline` is a limit.
         """
+        # `allowance` grows with the measured round trips, so a slow network gets more time.
         grace = REPLY_GRACE + self._config.directory.round_trips.allowance
         return min(self._silent_since + grace, timeout_at + self._settings.client_deadline)
 
@@ -176,6 +178,8 @@ class SubscriptionDriver:
         """Return 1 s for up to 10 subscriptions in this process, 2 s for 20, and so on up to the setting."""
         if self._last_turn_at < self._lacks_hints_until + POLL_INTERVAL:  # the history takes the proxy's place
             return POLL_INTERVAL
+        # Count one fetch for each other subscription. Ours needs one for each topic, if the servers cannot answer about
+        # several at once.
         fetch_count = len(_open_plans) - 1 + self._plan.fetches_per_round
         return min(max(TAIL_POLL, TAIL_POLL_PER_FETCH * fetch_count), self._settings.tail_poll)
 
@@ -188,6 +192,7 @@ class SubscriptionDriver:
 
     def _send(self, fetch: PlannedFetch, now: float) -> None:
         self._silent_since = min(self._silent_since, now)
+        # `state.index` is the greatest log index in any reply so far. Only a server that has come as far may answer.
         query = self._codes.added_to("history", fetch.query() | {"min_index": self._state.index})
         request_number = self._session.submit("history", query, now)
         self._pending[request_number] = _PendingFetch(fetch, self._codes.of(fetch.positions[0].topic))
@@ -219,6 +224,8 @@ class SubscriptionDriver:
         except ProtocolError:
             self._plan.on_failure(fetch)
             raise
+        # One fetch may ask about several topics, and each has a reader, which keeps its position. Note each reader's
+        # topic before `on_reply`, which changes it if the channel was renamed.
         pages = zip(fetch.readers, [first_page, *(other_pages or ())], strict=False)
         news = [(reader, page, reader.cursor.topic) for reader, page in pages if page and reader in self._plan.readers]
         self._plan.on_reply(fetch, first_page, other_pages)
@@ -274,6 +281,7 @@ class SubscriptionDriver:
         come."""
         address = self._proxy_address()
         is_connection_kept = self._proxy.update(address)
+        # For each change of the connection since the last turn: whether the proxy was connected after it.
         proxy_states = self._proxy.state_changes()
         hints = self._proxy.receive(HINTS_MAX)
         has_overflowed = len(hints) == HINTS_MAX
@@ -323,6 +331,7 @@ def _announced_index(topic: bytes, bodies: list[bytes]) -> int:
     for body in reversed(bodies):
         with suppress(UndecodableError):
             hint = read_publication(topic, body)
+            # A message has a `seq`, and the change of a channel has a `change`.
             if hint.seq or hint.change:
                 return hint.index
     return 0

@@ -1,8 +1,10 @@
 """Injects the faults of an aimed run, at the moments that its plan waits for.
 
-Read `strikes` first. In short: the plan is a list of *strikes*. Each waits for a *cue*, such as "a node has reported
-something new", and then makes its *moves* (faults or requests) around the *actor*, the node that gave the cue. A
-*reflex* is a strike that comes at the n-th cue of its kind, outside the order of the list.
+A run is *aimed* if its faults react to what the nodes do, instead of having fixed times. Its plan (see `strikes`) is a
+list of *strikes*. Each waits for a *cue*, such as "a node has reported something new", and then makes its *moves*
+(faults or requests) around the *actor*, the node that gave the cue. The actor's *partner* is the node whose message it
+has just received. A *reflex* is a strike that comes at the n-th cue of its kind (its `occurrence`), outside the order
+of the list. A strike's `rotation` is a random number that chooses among equally good nodes, messages or stores.
 
 The adversary makes only the kinds of faults that a schedule with fixed times has too. It only chooses better moments.
 For each call of a handler, the simulation does this:
@@ -94,6 +96,7 @@ class _OpenFault:
     """The number of the strike that ends it."""
     end: Callable[[], None]
     cut_off_nodes: tuple[int, ...] = ()
+    """The nodes whose links the fault has cut; see `_is_cue`."""
 
 
 class Adversary:
@@ -146,6 +149,7 @@ class Adversary:
         now = self._scheduler.now
         if self._strike_count < len(self._strikes):
             patience = min(max(2 * self._world.longest_timer, PATIENCE_MIN), PATIENCE_MAX)
+            # No handler gives the cue `GOAL`. It means that the nodes have done what the exercise asks for.
             if self._strikes[self._strike_count].cue is Cue.GOAL:
                 self._wait_for_goal()
             elif now >= self._last_strike_time + patience:
@@ -207,6 +211,7 @@ class Adversary:
                     self._copy_answers(actor)
                 case Harm.HOLD_SENT | Harm.HOLD_ANSWERS:
                     self._hold(actor, move)
+                # PARTITION, ISOLATE, MUTE and DEAFEN.
                 case _:
                     self._cut(victims, move)
 
@@ -217,6 +222,8 @@ class Adversary:
         others = [node for node in self._nodes if node not in (actor, partner)]
         start = rotation % len(others)
         others = ([] if partner is None else [partner]) + others[start:] + others[:start]
+        # With an odd number of nodes, `(n - 1) // 2` and `n // 2` are equal. Of four nodes, `MINORITY` takes two, the
+        # most that are no majority. `BYSTANDERS` takes one, so that the rest still are a majority.
         minority_size = (len(self._nodes) - 1) // 2
         return {
             Victims.PARTNER: others[:1],
@@ -240,6 +247,8 @@ class Adversary:
 
     def _cut(self, victims: list[int], move: Move) -> None:
         now = self._scheduler.now
+        # The last two arguments of a `LinkFault` are its sender and its receiver; None stands for every node. `MUTE`
+        # loses what a victim sends, `DEAFEN` what is sent to it, and `ISOLATE` both.
         faults: list[Partition | LinkFault] = []
         if move.harm is Harm.PARTITION:
             faults.append(Partition(now, PARTITION_SECONDS_MAX, frozenset(victims)))
@@ -266,11 +275,13 @@ class Adversary:
         self._open(move, 0.0, DELAY_MAX, release)
 
     def _omit(self, actor: int, victims: list[int]) -> None:
+        """Lose the messages that the actor sends to the victims in this handler."""
         receivers = [None] if len(victims) == len(self._nodes) - 1 else victims  # None: all receivers
         for receiver in receivers:
             self._begin(LinkFault(self._scheduler.now, INSTANT, LinkEffect.LOSE, actor, receiver))
 
     def _scatter(self, actor: int, random: Random) -> None:
+        """Lose, delay or deliver this handler's messages, with a separate draw for each receiver."""
         for receiver in self._nodes:
             effect = random.choice((None, None, LinkEffect.LOSE, LinkEffect.DELAY, LinkEffect.DELAY))
             delay = round(random.uniform(DELAY_MIN, DELAY_MAX), 2) if effect is LinkEffect.DELAY else 0.0
@@ -304,6 +315,7 @@ class Adversary:
             for action in step.actions if step.node == sender else ():
                 if isinstance(action, Send) and action.receiver == node and not action.is_lost:
                     self._network.copy(step, action, delay)
+        # Node 0 stands for the network, here and in `_begin`.
         steps.insert(start, Step(sent_time, StepKind.NETWORK, 0, fault))
         self._last_arrival = max(self._last_arrival, fault.end)
 
@@ -327,15 +339,18 @@ class Adversary:
         return round(self._scheduler.now + _AFTER_RESTART - normal_time, 3)
 
     def _crash(self, node: int, move: Move) -> None:
+        # `up_since` has only the nodes that are up.
         if node in self._world.judge.up_since:
             self._world.crash(node)
             # The restart is a step of its own, and must not run inside the step of a strike.
             restart = partial(self._scheduler.after, 0.0, partial(self._world.restart, node))
+            # `ABANDON` keeps the node down until the messages that it has sent to itself are lost.
             downtime_min = ANSWER_SECONDS if move.harm is Harm.ABANDON else QUICK_DOWNTIME
             downtime_max = LONG_DOWNTIME_MAX if self._world.judge.schedule.is_long else DOWNTIME_MAX
             self._open(move, downtime_min, downtime_max, restart)
 
     def _kill(self, node: int) -> None:
+        """Crash a node for good, unless the goal could then not be reached."""
         judge = self._world.judge
         if node in judge.up_since and judge.can_do_without(self._killed_nodes | {node}):
             self._killed_nodes.add(node)
@@ -350,6 +365,7 @@ class Adversary:
 
     def _begin(self, fault: Partition | LinkFault) -> Step:
         step = Step(fault.time, StepKind.NETWORK, 0, fault)
+        # The network refuses a duplication while `may_duplicate` is false. The step then stays out of the record.
         if not self._network.add(step):
             return step
         if isinstance(fault, Partition):

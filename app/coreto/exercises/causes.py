@@ -88,6 +88,8 @@ def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step
     """
     last_of_each_path = set({path_of(step): step for step in steps}.values())
     essential = {step for step in steps if step in roots or step.kind in FAULT_KINDS}
+    # The sort is stable, and puts the last steps of paths at the end. So the reversed list has those first, and within
+    # each of the two groups the latest step first.
     others = sorted((step for step in steps if step not in essential), key=last_of_each_path.__contains__)
     kept = essential.union(others[::-1][: max(count_max - len(essential), 0)])
     return [step for step in steps if step in kept]
@@ -123,6 +125,7 @@ def last_timer_steps(run: Run) -> list[Step]:
     for steps in _last_lives(run) if run.failure.is_late else ():
         with_timers = [index for index, step in enumerate(steps) if step.state and step.state.timers]
         if with_timers:
+            # The step after the last one that ended with a timer, if there is such a step.
             found += steps[with_timers[-1] + 1 :][:1]
     return found
 
@@ -152,6 +155,7 @@ def _interrupted_steps(run: Run) -> Iterator[Step]:
     """Yield the steps that a crash has cut off before a store."""
     last_steps: dict[int, Step] = {}
     for step in run.steps:
+        # The `subject` of a crash is the store that it has prevented, if any.
         if step.kind is StepKind.CRASH and step.subject is not None:
             yield last_steps[step.node]
         last_steps[step.node] = step
@@ -187,6 +191,7 @@ def _with_causes(run: Run, roots: Iterable[Step]) -> set[Step]:
             continue
         chosen.add(step)
         pending += lanes[step.node].choose(step)
+        # `cause` is the step that sent the message, or set the timer.
         if step.cause is None or is_first_timer(step):
             continue
         if step in run.failure.evidence or not lanes[step.node].is_routine(step):
@@ -209,6 +214,7 @@ class _Lane:
         self._disks = [step.state.disk for step in self._steps if step.state]
         self._positions_by_state: dict[Hashable, list[int]] = {}
         self._first_firings: dict[Hashable, Step] = {}
+        """For each `_firing`, the first step that had it."""
         self._chosen = [0]
         """The chosen positions, in order. Position 0, the node's first start, is here only so that every other one has
         a chosen predecessor. It is shown only if it is a root or a cause."""
@@ -239,6 +245,7 @@ class _Lane:
         place = bisect_left(self._chosen, position)
         if self._chosen[place : place + 1] == [position]:
             return []
+        # The new position splits the gap between its chosen neighbours, and each half needs the steps that explain it.
         needed = self._path(self._chosen[place - 1], position)
         if place < len(self._chosen):
             needed += self._path(position, self._chosen[place])
@@ -255,6 +262,7 @@ class _Lane:
         path: list[int] = []
         while True:
             if stop < len(self._steps) and self._steps[stop].kind is StepKind.CRASH:  # only the disk survives it
+                # Skip the steps before the crash that left the disk as it was.
                 while stop - 1 > start and self._disks[stop - 1] == self._disks[stop - 2]:
                     stop -= 1
             if self._states[stop - 1] == self._states[start]:

@@ -118,9 +118,11 @@ class ToldEvent(NamedTuple):
     place: str
     sentence: str
     is_decisive: bool
+    """False for what any correct run does too, such as storing a client's text."""
 
 
 def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
+    """Return the lines of the story that are decisive, or whose step is in the diagram."""
     numbers = _numbers(run)
     events = [event for event in story if event.is_decisive or event.step in numbers]
     return [ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive) for event in events]
@@ -188,8 +190,10 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     Beyond `STEPS_MAX`, the middle keeps only the faults, the evidence, the round of a loop, and the steps of `story`.
     """
     assert run.failure is not None
+    # The steps that get a "!". The failure's `evidence` is the steps at which the judge points.
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
+    # Its keys are the steps of the round, and its values become their `repetitions`.
     counts = loop.counts if loop else {}
     marked.update(loop.flooding_steps if loop else ())
     numbers = _numbers(run)
@@ -198,6 +202,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     states = dict.fromkeys(range(1, node_count + 1), _STARTING)
     told_steps = []
     for step in run.steps:
+        # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
         changes = {}
         if step.state is not None:
             before = states[step.node].variables
@@ -241,6 +246,7 @@ def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
     remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
     texts = set()
     for step in run.steps:
+        # `text` is the chat message of a client's request, and None in any other step.
         if text := step.text:
             if text in texts:
                 remarks[step] = _("the client repeats it")
@@ -257,6 +263,7 @@ def _remarks_on_duplicates(run: Run) -> Iterator[tuple[Step, str]]:
     first_arrivals: dict[int, Step] = {}
     for step in run.steps:
         if step.kind is StepKind.MESSAGE and step.subject.is_duplicated:
+            # Both arrivals of a duplicated message have the same `Send` object as their `subject`.
             first_arrival = first_arrivals.setdefault(id(step.subject), step)
             if first_arrival is not step:
                 yield step, _("a duplicate: it first arrived at {time} s", time=f"{first_arrival.time:.3f}")
@@ -311,6 +318,7 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
 
 
 def _repetition_sentences(run: Run) -> Iterator[str]:
+    """If the goal was missed, say how often a client has repeated each request that is among the evidence."""
     assert run.failure is not None
     for text in [step.text for step in run.failure.evidence if run.failure.is_late]:
         requests = [step for step in run.steps if text and step.text == text]
@@ -342,6 +350,8 @@ def _told_node(state: NodeState) -> ToldNode:
 
 
 def _sentence(step: Step, node_count: int) -> str:
+    """Return what happens in a step. Its `subject` is the message, the timer's name, the request, or the fault; in a
+    crash, the store that it has prevented."""
     node, subject = step.node, step.subject
     match step.kind:
         case StepKind.START:

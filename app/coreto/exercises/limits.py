@@ -109,6 +109,7 @@ class Watchdog(Monitor):
         self._step_count = 0
         """Handlers that were called in all finished runs."""
         self._ending = threading.Lock()
+        """Both threads may call `_end`. The lock lets only the first one report."""
         self._is_resting = False
         """True while she is at the debugger's prompt, where no time counts."""
         self._watched_step: Step | None = None
@@ -116,6 +117,7 @@ class Watchdog(Monitor):
         """The processor time at which `_watched_step` was first sampled."""
         self._memory = 0
         self._system_seconds = 0.0
+        """The peak memory in bytes, and the kernel's processor time, at the previous sample."""
         self._sample_count = 0
         """How many samples in a row have found her code in `_watched_step`."""
         self._lines_by_frame: dict[FrameType, set[int]] = {}
@@ -125,6 +127,8 @@ class Watchdog(Monitor):
         """`stack_file` receives the stack if the process crashes, or the timer ends it."""
         self._stack_file = stack_file
         faulthandler.enable(stack_file)
+        # SIGPROF comes when the backstop's timer expires. `faulthandler` prints the stack, and `chain` then passes the
+        # signal to its default action, which ends the process.
         if sys.platform != "win32":
             signal.signal(signal.SIGPROF, signal.SIG_DFL)
             faulthandler.register(signal.SIGPROF, stack_file, chain=True)
@@ -133,6 +137,7 @@ class Watchdog(Monitor):
         limit_memory((self._limits.memory_mib + SPARE_MIB) * MIB)
 
     def begin_run(self, schedule: Schedule) -> None:
+        # `call_count`, from `Monitor`, still has the handler calls of the previous run.
         self._step_count += self.call_count
         if self._step_count > self._limits.total_steps:
             self._end(self._limits.work_failure())
@@ -168,6 +173,8 @@ class Watchdog(Monitor):
         if memory > self._memory + GROWTH_MIB * MIB:
             self._watched_since += system_seconds - self._system_seconds
         self._memory, self._system_seconds = memory, system_seconds
+        # From `Monitor`: `step` is the latest call of a handler, and `frames_in` keeps only the frames of her file,
+        # innermost first. So no frames means that none of her code is running.
         step = self.step
         frames = self.frames_in(sys._current_frames().get(threading.main_thread().ident or 0))
         if frames and memory > self._limits.memory_mib * MIB:
@@ -176,6 +183,7 @@ class Watchdog(Monitor):
             self._end(self._limits.total_failure())
         if math.isfinite(self._limits.total_seconds) and self._sample_count * SAMPLE_SECONDS > WAITING_SECONDS_MAX:
             self._end(self._limits.waiting_failure())
+        # A handler's time counts from the first of an unbroken series of samples that find her code in the same step.
         if self._is_resting or not frames or step is not self._watched_step or not self._sample_count:
             self._restart_count(step)
         if frames:
@@ -217,7 +225,9 @@ class Watchdog(Monitor):
 
     def _end(self, failure: Failure) -> NoReturn:
         with self._ending:
-            self._report(self.refusal or failure)  # a `Misuse` that her loop keeps catching is the real cause
+            # `refusal` is set if her code did what a node cannot do, and got a `Misuse` for it. If her loop keeps
+            # catching that exception, it is the real cause.
+            self._report(self.refusal or failure)
             os._exit(1)
 
 

@@ -4,6 +4,7 @@ A run checks two kinds of properties. *Safety*: the judge sees each report, and 
 *Liveness*: `goal` ends the run once the faults are over, and the nodes have reached the goal and kept it.
 
 Virtual time advances in *ticks* of a quarter of a second; after each, the goal and the amount of traffic are checked.
+The *schedule* is the plan of one run: its nodes, its seed, and its faults and requests. "Her code" is the learner's.
 If the schedule has `strikes`, an `Adversary` injects faults in reaction to what the nodes do.
 """
 
@@ -79,6 +80,7 @@ class _Simulation:
         self.network = Network(self.schedule, self.scheduler, self._deliver)
         self.flood_guard = FloodGuard(expects_flood=self.schedule.expects_flood)
         self.longest_timer = 0.0
+        """The longest timer that any node has set so far, in seconds."""
         self.adversary = Adversary(self) if self.schedule.strikes else None
         self._is_inspected = is_inspected
         self._hosts = {node: _Host(self, node) for node in self.schedule.nodes}
@@ -89,6 +91,7 @@ class _Simulation:
         goal_watch = GoalWatch(self.judge)
         while True:
             self._tick()
+            # A flood is traffic that gets out of hand. A tick is calm if it began after the last fault had ended.
             self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= self.judge.faults_end)
             is_growing = self.flood_guard.is_growing()
             # While the traffic grows, go on even if the goal holds: it may turn out to be a flood.
@@ -97,6 +100,7 @@ class _Simulation:
 
     def record(self, step: Step) -> None:
         self.steps.append(step)
+        # Node 0 stands for the network, which has no state to record.
         if self._is_inspected and step.node:
             step.state = self._hosts[step.node].state()
             self.solution.check_nothing_is_shared()
@@ -153,6 +157,7 @@ class _CrashPoint(NamedTuple):
 
     store: Store
     action_count: int
+    """How many actions the handler had made before the store."""
     disk: dict[str, bytes]
     timers: dict[str, SetTimer]
 
@@ -180,7 +185,7 @@ class _Host:
         """The running step, or else the last one."""
         self._has_sent_or_reported = False
         self._has_stored = False
-        """Whether the running step has done so. The same holds for `_has_stored`."""
+        """What the running step has done so far."""
         self._late_store: _CrashPoint | None = None
         """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
         self._further_stores: list[_CrashPoint] = []
@@ -188,8 +193,10 @@ class _Host:
         self._prevented_store: Store | None = None
         """The store before which the step was cut off. The crash that follows names it."""
         self._last_result: dict[str, Any] | None = None
+        """What the node reported last. A report counts as new if it differs from this."""
         self._planned_crash: Crash | None = None
-        """A crash whose time has come, but which still waits for its `Trigger`."""
+        """A crash whose time has come, but which still waits for its `Trigger`: a send, or a new report. It is dropped
+        after `TRIGGER_SECONDS`."""
 
     # What happens to the node
 
@@ -288,6 +295,7 @@ class _Host:
             self._handle(Step(self._scheduler.now, _TIMER, self._id, timer.name, cause))
 
     def _handle(self, step: Step) -> None:
+        """Run one handler, perform its actions, let the judge see the step, and then make the crashes that are due."""
         simulation, adversary = self._simulation, self._simulation.adversary
         self._step = step
         if self._has_stored:
@@ -315,6 +323,7 @@ class _Host:
     def _perform_actions(self, step: Step) -> bool:
         """Send the step's messages and start its timers. Return whether it has reported something new."""
         simulation = self._simulation
+        # `was_busy`: a tick has had more than `flood.BUSY_ACTIONS` actions.
         if self._flood_guard.was_busy and simulation.network.may_duplicate:
             simulation.network.stop_duplicating()
         has_new_report = False

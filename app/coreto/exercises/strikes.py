@@ -70,7 +70,7 @@ class Harm(Enum):
     OMIT = auto()
     """Lose the messages that the actor sends to the victims in this handler."""
     HOLD_SENT = auto()
-    """Hold back the messages that the actor sends now, until the move ends."""
+    """Hold back the messages that the actor sends now, until the move ends (see `Move.strike_count`)."""
     HOLD_ANSWERS = auto()
     """Let those messages arrive, but hold back the answers to them."""
     COPY_ANSWERS = auto()
@@ -169,7 +169,7 @@ _Choice = TypeVar("_Choice")
 
 
 StrikeSource = Callable[[Random, Collection[Harm]], tuple[Strike, ...]]
-"""Draws the strikes of one run, from the harms that its level allows."""
+"""Draws the strikes of one run, from the harms that the exercise's level allows."""
 
 
 def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
@@ -198,6 +198,8 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
     Only a level with bad links and restarts may use this.
     """
+    # At each news, the actor's messages are scattered and it crashes briefly (a `strike_count` of 0). The arguments of
+    # `Strike` after the moves are `pause`, `rotation` and `occurrence`, so the loop below adds reflexes.
     request = (Move(Harm.REQUEST), Move(Harm.REQUEST, Victims.PARTNER)) if Harm.REQUEST in harms else ()
     moves = (Move(Harm.SCATTER), Move(Harm.CRASH, Victims.ACTOR, 0), *request)
     strikes = [Strike(Cue.NEWS, moves, 0.0, random.getrandbits(32)) for _strike in range(STRIKES_MIN)]
@@ -216,6 +218,10 @@ def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> 
 
 
 def _draw_tactic(random: Random, harms: Collection[Harm], chances: _Chances) -> tuple[Move, ...]:
+    """Draw the moves of one strike: at most one cut, one hold, one request and one crash, of the allowed `harms`.
+
+    The last argument of a `Move` is its `strike_count`. If no cut is allowed but a crash is, the crash is certain.
+    """
     cuts, holds, crashes = (
         {harm: weight for harm, weight in weights.items() if harm in harms} for weights in (_CUTS, _HOLDS, _CRASHES)
     )

@@ -107,6 +107,7 @@ class Cluster:
         self.ring = EventRing()
         """The latest events."""
         self._page = outputs.page
+        # A server of this folder *rests* if it is not run, because its vote went to another machine.
         self._resting_servers = RestingServers(self.context)
         sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting_servers.on_event)
         self._events = ClusterEvents(self.ring, sink, outputs.notify)
@@ -154,6 +155,7 @@ class Cluster:
         """Lock the data folder; return False if a running cluster uses it."""
         has_lock = self.folder.take()
         if has_lock:
+            # Write this machine's name beside the lock, for other machines that share the folder.
             self.folder.sign()
         return has_lock
 
@@ -169,6 +171,7 @@ class Cluster:
         self._after_roles_changed(description)
         self._control.start()  # from here on, only that thread changes anything
         run_cancellable(partial(self._wait_until_ready, waits_for_lab=waits_for_lab), *tokens)
+        # Write the file in which other programs find the control endpoint.
         self._control.announce()
 
     def _wait_until_ready(self, *, waits_for_lab: bool) -> None:
@@ -224,6 +227,7 @@ class Cluster:
             # Choose the advertised address now, so that it stays the same as long as this computer has it.
             addresses = replace(description.addresses, preferred=description.addresses.advertised_host)
             description = replace(description, addresses=addresses)
+        # `log` has the value of `--log`, which asks for a stream. A folder that has one keeps it without the flag.
         has_stream = description.log or self.folder.stream.exists()
         return replace(description, stream=self._open_stream(description) if has_stream else ())
 
@@ -232,6 +236,7 @@ class Cluster:
         from coreto.launcher.jetstream.nats import LogStream
 
         self._stream = LogStream(self.folder.stream, description.addresses, self._supervisor.on_mark, self._notify)
+        # A bookmark says how far one of the folder's servers has read the stream.
         bookmarks = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
         self._stream.open_for(description.cluster_id, description.log, bookmarks)
         self._nats_servers.update(self._stream.servers)
@@ -264,6 +269,7 @@ class Cluster:
         cancellation.check(self._stop_token)
         description = self._other_machines.prepare(new_description)
         self._supervisor.apply(description)
+        # `publish` updates the supervisor's `snapshot`, which other threads read.
         self._supervisor.publish()
         self._after_roles_changed(description)
 
@@ -387,6 +393,7 @@ class Cluster:
             case Events():
                 return self._other_machines.answer(request)
             case InForce():
+                # Somebody may have paused a role's process with `kill -STOP`; that is reported like /pause.
                 self._supervisor.notice_signals()
                 warnings = (*self._events.troubles.in_force(), *self._network.warnings)
                 return dict(msgspec.to_builtins(replace(self._supervisor.in_force(), warnings=warnings)))
@@ -396,6 +403,7 @@ class Cluster:
                 return {"bots": self.bots.names(), "failures": self.bots.failures()}
             case OpenToNetwork():
                 self._switch_to(self._network.choose(self.description, request))
+                # `choose` only selects the address for invitations. `terminals` also lets other machines in.
                 if request.terminals:
                     self._switch_to(self._network.open(self.description, self._supervisor.joined))
                 return dict(msgspec.to_builtins(self.room()))

@@ -68,6 +68,8 @@ class BrokerRole(Role):
         """
         super().__init__("broker", shared.context)
         self._shared = shared
+        # The clients' message format, or None if they speak Coreto's. Requests and replies are translated at the
+        # frontend.
         self._dialect = shared.settings.dialect
         self._key = key
         self._owner = owner
@@ -93,6 +95,7 @@ class BrokerRole(Role):
         )
         # `listen` wakes this thread for the socket's messages, and `link` lets injected network faults act on them.
         self._clients = self.link(self.listen(frontend, reports_sends=True), CLIENTS)
+        # Tells where a request comes from: the address of the client's computer, or the teacher.
         self._sources = Sources(self, frontend, self._frontends, self._shared.settings.client_rate, self._owner)
         backend = inner_socket(
             self._context, zmq.ROUTER, self._backends, flag="--backend", key=self._key, guard=self.guard
@@ -117,11 +120,13 @@ class BrokerRole(Role):
             self._dispatch.on_disconnected(now)
         if self._backend in ready:
             for frames in self.receive(self._backend, DRAIN_MAX):
+                # A server's message is one frame, in front of which the ROUTER puts the routing id. Others are dropped.
                 if len(frames) == 2:
                     routing_id, raw = frames
                     self._from_server(routing_id, raw, now)
         for frames in self._clients.receive(DRAIN_MAX):
             self._from_client(frames, now)
+        # The journal gets one event for all requests of a turn, and one for all its replies.
         if self._traffic:
             self._traffic.report_requests()
         self._dispatch.tick(now)
@@ -136,6 +141,7 @@ class BrokerRole(Role):
         return min(deadline, self._external_servers.deadline(now)) if self._external_servers else deadline
 
     def on_command(self, command: AnyCommand) -> None:
+        """Begin to record every message, when the command `RecordMessages` asks for that."""
         if isinstance(command, RecordMessages) and self._traffic is None:
             self._recorder.detailed = True
             self._traffic = BrokerTraffic(self._run_name, self._recorder)
@@ -148,6 +154,7 @@ class BrokerRole(Role):
         try:
             route, raw = split(frames)
         except UnframedError as error:
+            # The frames are not those of a request. `error.rule` is the key of the text that says why.
             self._dispatch.refuse(error.route, error.rule, {"limit": FRAMES_PER_MESSAGE}, now)
             return
         if self._dialect:

@@ -87,6 +87,7 @@ class TcpRelay(Role):
         self._count_sent = count_sent
         self._reported_count = 0
         self._next_reset = 0.0
+        """When the subscribers' bytes are next counted from 0; see `_limit_subscribers`."""
         self._next_report = 0.0
 
     def open(self) -> None:
@@ -95,6 +96,7 @@ class TcpRelay(Role):
         self._publishers = self.listen(publishers)
         publishers.subscribe(b"")
         self._proxy = self.close_on_stop(connected_socket(self._context, zmq.PUB, self._proxy_address))
+        # Also wake up when a subscriber connects or disconnects.
         self._selector.add(self._subscribers.monitor, reports_sends=True)
 
     def turn(self, ready: set[Socket], now: float) -> None:
@@ -115,6 +117,8 @@ class TcpRelay(Role):
         if now >= self._next_reset:
             self._next_reset = now + BYTE_COUNT_RESET_SECONDS
             self._subscribers.limits.suspects.clear()
+        # `measure` closes the connections that send an endless message. `is_empty` says that no whole message is
+        # waiting for this thread to read it.
         if self._subscribers.may_measure(now):
             self._subscribers.measure(now, is_empty=True)
 
@@ -180,6 +184,7 @@ class ProxyRole(Worker):
                 self._reporter,
                 self._count_sent_publications,
             )
+            # The relay is a part of this role, so it records as we do, and its troubles are reported as ours.
             self._tcp_relay.detailed = self.detailed
             self._tcp_relay.heartbeats = self.heartbeats
             self._tcp_relay.on_files_scarce = self.on_files_scarce
@@ -260,12 +265,14 @@ class ProxyRole(Worker):
         )
 
     def loop(self, control: Socket) -> None:
+        """Make one run after another. A run ends at a pause or a stop."""
         while not self._stopping.is_set():
             zmq.proxy_steerable(self._xsub, self._xpub, None, control)  # None: no socket captures the traffic
             send(control, [_COUNTERS_RESET])
             self._has_paused.set()
             self.on_mark(self._latest_mark)
             self._wait_for_resume(control)
+        # The role was killed rather than stopped, so it ends at once, and sends nothing more.
         if self._killed.is_set():
             self.abort()
 

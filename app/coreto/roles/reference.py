@@ -82,10 +82,12 @@ class ReferenceRole(Role):
         self._client_socket: Socket | None = None
         """The client port, or None if the cluster has no key. `_socket` is the port that the servers use."""
         if self._key is None:
+            # `self.guard` limits the connections of a port, and `flag` is the option that an error message names.
             router = bound_socket(
                 self._context, zmq.ROUTER, self._addresses, flag="--bind", from_clients=True, guard=self.guard
             )
             self._socket = self.listen(router)
+            # Remembers which computer sends on each connection.
             self._client_hosts = self.track_client_hosts(router)
             return
         peer_socket, client_socket = bind_port_pair(
@@ -110,6 +112,7 @@ class ReferenceRole(Role):
                     self._persist(effect)
                 case ReplyTo(route, body):
                     self._reply(route, body)
+                    # `detailed`: whether the journal wants every message of this role, not only its main events.
                     if self.detailed:
                         self._record_reply(body)
                 case Report(event):
@@ -125,8 +128,10 @@ class ReferenceRole(Role):
         except UnframedError as error:
             route = error.route
             raw = b""  # gets the reply to an unreadable request
+        # A dialect is the message format of clients that do not speak Coreto's. `_reply` translates back.
         if self._shared.settings.dialect:
             raw = self._shared.settings.dialect.read_request(raw)
+        # The first frame of a route is the ROUTER's id of the sender's connection.
         connection = route[0]
         # The registry learns who has asked: an external program (by its connection), a server with the key, or anybody
         # if there is no key. `machine` is the sender's IP address; it is left empty for a server with the key.
@@ -154,6 +159,7 @@ class ReferenceRole(Role):
         if service_of(raw) in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return  # cheaper than reading the whole request
         incoming = read(raw)
+        # Test again: `service_of` understands only MessagePack, while `read` also decodes JSON.
         if incoming.service in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return
         user = getattr(incoming.request, "user", "")
@@ -185,6 +191,7 @@ class ReferenceRole(Role):
         return self._registry.lamport if hasattr(self, "_registry") else 0
 
     def _halt(self, error: DiskError) -> NoReturn:
+        """Record in the journal why the disk has failed, and end this role."""
         reason = self._store.explain(error)
         self._recorder.note(Halted(role="reference", name=self.name, reason=reason.code, fields=reason.fields))
         raise HaltError(reason)

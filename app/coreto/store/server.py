@@ -120,6 +120,7 @@ class ServerStore:
         self._connection = open_database(self.path, SCHEMA, MIGRATIONS, upgrade=upgrade)
         self._transaction = Transaction(self._connection, around_sync)
         self._paths = str(self.path), f"{self.path}{WAL_SUFFIX}"
+        # `check_files` compares these, to notice that the database or its write-ahead log was moved or deleted.
         self._file_ids_at_open = _file_ids(self._paths)
         self._meta = StoredMeta(self._connection)
         self.log = StoredLog(self._connection)
@@ -162,6 +163,7 @@ class ServerStore:
         return self.bootstrap_record() is not None and (self.was_started() or not self.log.is_blank())
 
     def was_started(self) -> bool:
+        """Whether `begin_incarnation` has ever been called on this file since it entered its cluster."""
         return int(self._value("incarnation")[0]) > 0
 
     def stream_position(self) -> tuple[int, int]:
@@ -191,6 +193,7 @@ class ServerStore:
         with self._transaction:
             self._meta.put("incarnation", msgspec.msgpack.encode((incarnation,)))
             self.tables.drop_staged()  # the transfer of a snapshot begins again after a crash
+        # `digest` is the state hash at the checkpoint.
         checkpoint, digest = self._value("checkpoint")
         return StoredState(
             identity=ServerIdentity(
@@ -218,7 +221,8 @@ class ServerStore:
     def persist(self, persist: Persist) -> None:
         """Write the changes in one transaction and sync.
 
-        Raise `DiskError` if the disk fails. Raise `DamageError` if damage prevents a change; then nothing is written.
+        Raise `DiskError` if the disk fails, or if the files were moved (`check_files`). Raise `DamageError` if damage
+        prevents a change; then nothing is written.
         """
         with self._transaction:
             self.log.write(persist.log, persist.repairs)
@@ -236,6 +240,7 @@ class ServerStore:
             self.tables.drop_staged()
         if write.rows or write.install:
             self.tables.stage(write.rows)
+        # `install` comes with the last rows. It is the snapshot's log index and state hash.
         if write.install:
             self.tables.install_staged()
             self._meta.put("checkpoint", msgspec.msgpack.encode(write.install))
@@ -271,6 +276,7 @@ class ServerStore:
         last_batch = self.log.last_batch()
         last_index = last_batch.last if last_batch else 0
         highest_index_in_use = max(int(self._value("commit")[0]), int(self._value("checkpoint")[0]))
+        # The log ends before an entry that was committed or applied, so its end is lost.
         if highest_index_in_use > last_index:
             raise damaged(Sentence("damaged_length"))
 
@@ -314,6 +320,7 @@ class ServerStore:
         self._connection.close()
 
     def _value(self, key: str) -> Value:
+        """Return a value that every server has (see `_INITIAL_VALUES`); raise `DiskError` if it is missing."""
         raw = self._meta.get(key)
         if raw is None:
             raise damaged(Sentence("damaged_value", {"key": key}))

@@ -62,6 +62,8 @@ class Round(msgspec.Struct, eq=False):
         """
         counted_polls = []
         for poll in self.polls:
+            # `poll.monotonic_offset` is that server's clock minus our monotonic clock. So the difference is how far its
+            # clock is ahead of our application clock. A poll `is_usable` if its reply came fast enough.
             poll.offset = poll.monotonic_offset - own_monotonic_offset
             if poll.is_usable and poll.is_external:
                 # An external server's clock is corrected, but does not count (see `external_clocks`).
@@ -78,7 +80,11 @@ class Round(msgspec.Struct, eq=False):
 
 
 class Berkeley:
-    """On the coordinator, synchronises the clocks of all servers. On a follower, corrects the follower's own clock."""
+    """On the coordinator, synchronises the clocks of all servers. On a follower, corrects the follower's own clock.
+
+    `ClockFollower` applies the adjustments to our own clock, on the coordinator too. `ExternalClocks` talks to servers
+    that somebody else wrote.
+    """
 
     def __init__(self, context: Context, replica: Replica, membership: Membership) -> None:
         self._identity = context.identity
@@ -154,6 +160,7 @@ class Berkeley:
         return self._replica.epoch if self._replica.is_established else None
 
     def _next_round_at(self) -> float:
+        # Rounds are `sync_idle` seconds apart, but only `sync_pause` once `sync_every` requests have come.
         is_busy = self._requests_since_round >= self._settings.sync_every
         interval = self._settings.sync_pause if is_busy else self._settings.sync_idle
         return max(self._paused_until, self._last_round_at + interval)
@@ -214,6 +221,8 @@ class Berkeley:
     def _record_time(
         self, round_: Round, poll: ClockPoll, time: float | None, resolution: float | None, now: float
     ) -> None:
+        """Record a server's time. Ask again if the reply was too slow and attempts are left; end the round after the
+        last."""
         if poll.is_done:
             return
         if resolution is None or not 0.0 <= resolution < math.inf:
@@ -228,10 +237,13 @@ class Berkeley:
 
     def _finish_round(self, round_: Round, now: float) -> None:
         self._round = None
+        # `read_corrected` is the time as if an adjustment that is still being spread were complete.
         own_time = self._clock.read_corrected(now)
         average = round_.compute_average(own_time - now)
+        # `without_jitter` turns a tiny adjustment into 0.
         own_adjustment = None if average is None else without_jitter(average)
         own_error = self._clock.resolution
+        # The journal gets one reading for each clock. Ours comes first, with an offset and a round trip of 0.
         readings = [ClockReading(self._identity.name, 0.0, 0.0, own_error, own_adjustment, round_.own_excluded_reason)]
         for poll in round_.polls:
             adjustment = self._send_adjustment(round_, poll, average, own_time)

@@ -28,6 +28,7 @@ class Candidacy:
         self._me = context.identity.replica
         self._log = context.log
         self._outbox = context.outbox
+        # 1, or a power of two after replies have come too late for our timeouts (E7).
         backoff_factor = context.timeouts.factor(now)
         self._retry_interval = context.settings.prepare_again * backoff_factor
         self._progress_timeout = context.settings.quorum_timeout * backoff_factor
@@ -42,8 +43,9 @@ class Candidacy:
         # probes are at most half that time apart.
         self._pending_entries = PendingReply(self._retry_interval, interval_max=context.settings.yield_time / 2)
         self.has_failed = False
-        """Whether the best log turned out to differ from what its promise said."""
+        """Whether the best log turned out to differ from what its promise said. `Replica` then gives up the epoch."""
         self._commit_index = commit_index
+        """Our commit index when the candidacy began."""
         self._promises: dict[str, Promise] = {}
         """The promises of the other servers, by replica id."""
         self._fetching_from: Promise | None = None
@@ -159,6 +161,8 @@ class Candidacy:
         """Ask for the next entries, or send a probe while they may be on their way (R1)."""
         next_message = self._pending_entries.take_due(now)
         if next_message is not None:
+            # A FETCH asks for the entries `after` + 1 to `upto`. A probe has `upto` equal to `after`, so it asks for
+            # none.
             upto = best.last.index if next_message is NextMessage.REQUEST else self._match_index
             self._outbox.send(best.sender, Fetch(epoch=self.epoch, after=self._match_index, upto=upto))
 
@@ -167,6 +171,7 @@ class Candidacy:
         best = self._fetching_from
         if best is None or message.sender != best.sender or message.epoch != self.epoch:
             return
+        # `prev` is the position of the entry before those in the message.
         if message.prev.index != self._match_index:
             return  # the reply to an earlier FETCH
         is_probe_answer = not message.batches and self._pending_entries.probe_count > 0
@@ -174,6 +179,7 @@ class Candidacy:
             self._pending_entries.on_probe_answered(now)
             self._fetch_if_due(best, now)
             return
+        # The voter has sent no entries although we asked for some, or its entries do not continue our log.
         if not message.batches or not self._log.matches(message.prev):
             self.has_failed = True
             return

@@ -43,6 +43,7 @@ class HandoverTarget:
     def __init__(self, settings: Settings, stored_delay: float) -> None:
         """`stored_delay`: the handover delay that was loaded from disk, or 0 for the default."""
         self._is_enabled = settings.preempt  # whether a higher rank may take over at all
+        # The setting `stable` is the default handover delay, in seconds.
         self.default_delay = settings.stable
         self.delay = max(stored_delay, self.default_delay)
         """Seconds for which our log must keep up with the coordinator before we ask to take over."""
@@ -122,12 +123,15 @@ class HandoverSource:
 
     def start_if_allowed(self, successor: str, missing_entries: int, now: float) -> bool:
         """Start a handover if the rules allow it; return whether it started."""
+        # Refuse during another handover, in our first `min_tenure` seconds as coordinator, if this server has just
+        # failed to take over, or if its log is too far behind.
         is_newly_elected = now < self._elected_at + self._settings.min_tenure
         has_just_failed = now < self._refused_until.get(successor, 0.0)
         if self.successor or is_newly_elected or has_just_failed or missing_entries > LAG_MAX:
             return False
         self.successor = successor
         self._timeout_now_sent = False
+        # The successor gets as long as a voter waits for a higher rank in an election.
         self._deadline = now + self._settings.yield_time
         return True
 
@@ -144,6 +148,7 @@ class HandoverSource:
             return ""
         successor = self.successor
         self.successor = ""
+        # Refuse this server for as long as the default handover delay.
         self._refused_until[successor] = now + self._settings.stable
         return successor
 
@@ -159,11 +164,12 @@ class Handover:
         self._reports = Reports(context)
         self.target = HandoverTarget(context.settings, stored_delay)
         self._source: HandoverSource | None = None
-        """Set while we are the coordinator."""
+        """Set while we are the coordinator. `target` exists in every role: a coordinator changes its delay too."""
 
     # As a follower of higher rank than the coordinator.
 
     def report_wait_once(self, epoch: Epoch) -> None:
+        """Tell the journal that our handover delay has begun, and whether it is longer than the default."""
         if self.target.take_wait_report():
             step = "waits_longer" if self.target.delay > self.target.default_delay else "waits"
             self._reports.handover(self._me, epoch, step, self.target.delay)
@@ -212,6 +218,7 @@ class Handover:
             return
         failed_successor = self._source.cancel_if_overdue(now)
         if failed_successor:
+            # "in_vain" is the journal's code for a handover that was cancelled.
             self._reports.handover(failed_successor, epoch, "in_vain")
         if self.target.reset_delay_if_due(now):
             self._persist_delay()

@@ -164,6 +164,7 @@ class Membership:
         self._forget_refused(now)
         self._report_missing(coordinator_state, now)
         voters = {voter.replica for voter in self._log.config.voters}
+        # This makes the coordinator send them the log. A promoted learner may still be in `self.learners`.
         coordinator_state.learners = tuple(replica for replica in self.learners if replica not in voters)
         if not self._may_change:
             return
@@ -189,6 +190,8 @@ class Membership:
             return
         # Connect even if nothing seems to have changed: a late HELLO may have led us to an old address of the learner.
         self._connect_sender(message)
+        # `apply` is the version of the sender's rules for applying entries, and `is_streamed` says whether its log is
+        # in NATS. Both must equal ours.
         if message.apply != APPLY_VERSION:
             self._outbox.send(message.sender, JoinRefused(rule="other_version"))
             return
@@ -265,7 +268,8 @@ class Membership:
     def remove(self, name: str, now: float) -> int:
         """Propose to remove the voter `name`, and return the log index of the change.
 
-        Return 0 if the server is not a voter. Raise `RefusalError` if the change is impossible now.
+        Return 0 if the server is not a voter. If its removal is in the log already, but not committed, return that
+        index. Raise `RefusalError` if the change is impossible now, or if no majority of the remaining voters answers.
         """
         namesakes = self._voters_named(name)
         if not namesakes:
@@ -345,6 +349,7 @@ class Membership:
         assert coordinator_state is not None
         remaining = self._config_without(voter)
         last_reply_at = coordinator_state.check_quorum.last_reply_at
+        # `last_reply_at` is infinite for a server that is not our peer, such as ourselves.
         replied = {each.replica for each in remaining.voters if since <= last_reply_at(each.replica) < inf}
         return is_majority(replied | {self._identity.replica}, remaining)
 
@@ -401,6 +406,7 @@ class Membership:
 
     @property
     def _target_voter_count(self) -> int:
+        """As many voters as the cluster began with, but at most `AUTOMATIC_VOTERS_MAX`."""
         return min(len(self._log.initial_config.voters), AUTOMATIC_VOTERS_MAX)
 
     def _promotable_learners(self, now: float) -> Iterator[str]:
@@ -514,6 +520,7 @@ class Membership:
         return False
 
     def _active_peers(self, now: float) -> set[str]:
+        """Return the peers that have replied, or were added, within the quorum timeout; none unless we coordinate."""
         coordinator_state = self._replica.coordinator_state
         return coordinator_state.check_quorum.recently_active(now) if coordinator_state else set()
 

@@ -115,6 +115,7 @@ class Replica:
         self._abandoned_epoch = EPOCH_ZERO
         """The latest epoch in which we gave up waiting for replies from a majority."""
         self._abandoned_at = 0.0
+        """When we gave that epoch up; see `_back_off_if_late`."""
         self._last_entry_lamport = self._read_last_entry_lamport()
         self._lamport.value = max(self._lamport.value, self._last_entry_lamport)
 
@@ -125,7 +126,8 @@ class Replica:
         return self.role is Role.COORDINATOR or self._failure_detector.coordinator_is_alive(now)
 
     def lacks_quorum(self, now: float) -> bool:
-        """Whether we cannot reach a majority."""
+        """Whether we cannot reach a majority. A coordinator knows that from the replies to its APPENDs, and any other
+        server from its election."""
         if self.coordinator_state is None:
             return self._election.readiness.is_cut_off
         return not self.coordinator_state.check_quorum.has_quorum(now)
@@ -180,6 +182,7 @@ class Replica:
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
         """Start a candidacy for a new epoch (P1)."""
+        # `max_epoch_counter` is the greatest counter in any message so far, even of an epoch that we never promised.
         counter = max(self._election.max_epoch_counter, self.promised.counter) + 1
         self.promise(Epoch(counter, self._me))
         self.coordinator = ""
@@ -190,6 +193,7 @@ class Replica:
         self._establish_if_elected(now)
 
     def _establish_if_elected(self, now: float) -> None:
+        """Become ESTABLISHING if a majority has promised our epoch, and we have adopted the best of their logs."""
         if self.candidacy is not None and not self.candidacy.has_failed and self.candidacy.is_complete:
             self._become_establishing(now)
 
@@ -201,6 +205,7 @@ class Replica:
         self.role = Role.ESTABLISHING
         noop_index = self.log.last.index + 1
         self.reports.role_changed(self.role.value, epoch, "promised", promised_by=promised_by, index=noop_index)
+        # Read it again, because the last entry may have come from another server since we last appended one.
         self._last_entry_lamport = self._read_last_entry_lamport()
         self._append_entries(epoch, now, [Noop()])
         self.coordinator_state = self.coordinator_state_type(self._context, epoch, now, self.commit_index)
@@ -345,6 +350,8 @@ class Replica:
         """Whether a majority has replied to an APPEND that was sent after `start_read_index` returned `read_seq`."""
         if self.coordinator_state is None:
             return False
+        # `read_seq` was the number of our latest APPEND, so only a greater one was sent after the read arrived. A
+        # server without peers is a majority by itself.
         return not self.coordinator_state.has_peers or self.coordinator_state.quorum_acked_seq > read_seq
 
     def _append_entries(self, epoch: Epoch, now: float, bodies: Sequence[Noop | Command | Config]) -> None:

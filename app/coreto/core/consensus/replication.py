@@ -45,6 +45,7 @@ class CoordinatorState:
     """Replicates the log during one epoch. This is Raft's "volatile state on leaders", with its rules."""
 
     schedule_type = SendSchedule
+    """The class that decides when a peer's next APPEND is due. `StreamCoordinatorState` has one for heartbeats only."""
 
     def __init__(self, context: Context, epoch: Epoch, now: float, commit_index: int) -> None:
         """The last entry of the log must be the noop of `epoch`."""
@@ -54,6 +55,7 @@ class CoordinatorState:
         self._context = context
         self._schedule = self.schedule_type(context, commit_index, now)
         self.check_quorum = CheckQuorum(context)
+        """Knows when each peer last replied, and so whether a majority still follows us."""
 
         self.epoch = epoch
         self.commit_index = commit_index
@@ -125,6 +127,8 @@ class CoordinatorState:
             # Do not wait for the reply before sending the entries after these (pipelining, Raft thesis §10.2.2).
             progress.next_index = batches[-1].last + 1
             progress.in_flight.append(self.seq)
+            # If entries are left over, this APPEND was full. `message_size` times such APPENDs, and from that sets how
+            # many bytes the next ones may carry.
             progress.is_catching_up = progress.next_index <= self._log.last.index
             if progress.is_catching_up:
                 progress.message_size.on_full_message_sent(batches[-1].last, now)
@@ -133,6 +137,7 @@ class CoordinatorState:
         self._outbox.send(peer, append)
 
     def _entries_to_send(self, progress: Progress) -> tuple[Batch, ...]:
+        """Return the entries from `next_index` on that fit into one APPEND; none while too many await a reply."""
         if len(progress.in_flight) >= IN_FLIGHT_MAX:
             return ()
         return self._log.read_range(progress.next_index - 1, self._log.last.index, progress.message_size.limit)
@@ -145,6 +150,7 @@ class CoordinatorState:
         if progress is None:
             return
         self._record_reply(reply, progress, now)
+        # A peer sends this field only while it cannot reach the proxy. Otherwise it is `UNSET`, and not False.
         progress.lacks_proxy = reply.lacks_proxy is True
         match_index = min(reply.match, self._log.last.index)
         if match_index > progress.match_index:
@@ -161,11 +167,15 @@ class CoordinatorState:
         if progress is None:
             return
         self._record_reply(reply, progress, now)
+        # After one lost APPEND, the peer rejects all that follow it. `loss_detector` remembers our `seq` at the time
+        # when we last went back, so that only the rejection of a later APPEND makes us go back again.
         if not progress.loss_detector.shows_loss(reply.seq):
             return  # we have gone back since we sent this APPEND, and those entries may still be on their way (R1)
         progress.loss_detector.on_copy_sent(self.seq)
+        # The link may have changed, so begin with small messages again.
         progress.message_size.restart()
         progress.in_flight.clear()
+        # `hint` is the last index up to which the peer's log might agree with ours.
         retry_from = min(progress.next_index, reply.hint + 1)
         progress.next_index = max(retry_from, progress.match_index + 1)
 
@@ -237,7 +247,10 @@ class CoordinatorState:
         return {peer: progress.match_index for peer, progress in self._peers.items()}
 
     def most_up_to_date_voter(self) -> str:
-        """Return the other voter that has stored the most entries of our log."""
+        """Return the voter that has stored the most entries of our log; at a tie, the first in the configuration.
+
+        This is called after our own removal from the voters, so the result is another server.
+        """
         voters = [voter.replica for voter in self._log.config.voters]
         return max(voters, key=self.match_index, default="")
 

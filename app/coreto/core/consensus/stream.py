@@ -117,7 +117,9 @@ class StreamCoordinatorState(CoordinatorState):
         if has_uncommitted_entries and now >= self._last_attempt_at + APPEND_RETRY_INTERVAL:
             self._appending_after = self.stream_seq
             self._last_attempt_at = now
+            # While we are behind, the attempt counts although nothing is sent, so `is_stalled` ends the wait.
             if not self.is_behind:
+                # The first argument is the compare and set: the message after which ours must come.
                 self._outbox.emit(AppendStream(self.stream_seq, self._next_message()))
 
     def next_send_at(self) -> float:
@@ -224,6 +226,7 @@ class StreamReplica(Replica):
         is_readable_again = was_unreadable and not self._is_unreadable
         if is_readable_again and self.role is Role.FOLLOWER and not self.has_live_coordinator(now):
             self._failure_detector.forget_coordinator(now, at_once=True)  # we may run for coordinator again
+        # An event with an empty reason says that the trouble is over.
         reason = problem or Sentence("")
         name = self._context.identity.name
         self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=reason.code, fields=reason.fields)))
@@ -231,10 +234,13 @@ class StreamReplica(Replica):
     def on_stream_message(self, stream_seq: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
         last committed entry."""
+        # We have read this message already.
         if stream_seq <= self.stream_seq:
             return
         if not batches:
             raise StreamError(stream_seq)
+        # The message is ours if our log has all its entries already: only a coordinator has entries before it reads
+        # them.
         is_our_message = True
         for batch in batches:
             if batch.first != self.commit_index + 1 or not is_intact(batch, self.log.chain_at(self.commit_index)):
@@ -259,6 +265,7 @@ class StreamReplica(Replica):
             self.become_follower(now, "newer_coordinator")
 
     def _contains(self, batch: Batch) -> bool:
+        """Whether our log has this batch. Equal chain hashes at its last entry show that the logs agree up to there."""
         return self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain
 
     def _adopt(self, batch: Batch) -> None:

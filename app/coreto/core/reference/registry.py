@@ -82,11 +82,14 @@ class Registry:
         self._settings = settings
         self._catalogue = catalogue
         self._lamport = Lamport()
+        # A server from the disk was last seen at `-inf`, so it is not live before its next request.
         self._servers = {name: RegisteredServer(name, rank, address, -inf) for name, (rank, address) in ranks.items()}
         self._effects: list[Effect] = []
         self._replies: list[tuple[Route, Incoming, dict[str, Any]]] = []
         self._table_writes: list[TableWrite] = []
         self._persist_number = 0
+        # `Admission` knows which cluster is served, the rate limit of external servers, and the muted computers.
+        # `ClusterFormation` collects the first voters of a new cluster.
         self._admission = Admission(settings, cluster, self._effects.append)
         self._formation = ClusterFormation(initial_voters, self._admission.served, self._table_writes.append)
 
@@ -100,6 +103,7 @@ class Registry:
         unknown.
         """
         incoming = self._read_request(raw, machine, is_external=bool(external))
+        # Above its rate limit, an external server gets the refusal "overloaded", which `flush` sends after a delay.
         if external and not self._admission.rate_limit.take_token(external, now):
             self._admission.rate_limit.delay_refusal(external, (route, incoming), now)
             return
@@ -191,8 +195,10 @@ class Registry:
     ) -> dict[str, Any]:
         """Return the data of the reply, or raise `RefusalError`."""
         match incoming.request:
+            # `read` puts a `Refused` in place of a request that is invalid.
             case Refused(rule, fields):
                 raise RefusalError(rule, **fields)
+            # With `genesis`, one of Coreto's servers asks to form a new cluster.
             case RankRequest() as request if is_trusted and request.genesis and request.replica:
                 return self._on_formation_request(route, request, now)
             case RankRequest() as request:
@@ -218,12 +224,14 @@ class Registry:
         server = self._admit(route, request, now, is_trusted=is_trusted)
         server.is_coordinator = request.coordinator
         server.epoch = request.epoch
+        # Only the present coordinator tells us which computers the teacher has muted.
         if is_trusted and request.coordinator and server.name == self.coordinator(now):
             self._admission.silenced_machines = request.silenced
         return {"status": "OK", "rank": server.rank}
 
     def _on_formation_request(self, route: Route, request: RankRequest, now: float) -> dict[str, Any]:
         """Answer a server that wants to form a new cluster."""
+        # While another cluster is served, this server is told to wait or to give up.
         reply = self._formation.reply_if_occupied(request.replica, now)
         if reply is not None:
             return reply
@@ -275,7 +283,8 @@ class Registry:
     def _admit(
         self, route: Route, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool
     ) -> RegisteredServer:
-        """Put the sender on the list; raise `RefusalError` if it belongs to a cluster that is not served."""
+        """Put the sender on the list. Raise `RefusalError` if it belongs to a cluster that is not served, if it is
+        external and uses a trusted server's name, or if the table is full."""
         cluster = request.cluster or self._formation.cluster_of(request.replica)  # earlier versions send no cluster id
         if cluster and is_trusted:
             self._admission.check_cluster(request, cluster, now)
@@ -284,6 +293,7 @@ class Registry:
     def _register_or_refresh(
         self, route: Route, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool
     ) -> RegisteredServer:
+        # In these requests, `user` is the name of the server.
         server = self._servers.get(request.user)
         if server is None:
             server = self._register(request, now, is_trusted=is_trusted)
@@ -338,7 +348,7 @@ class Registry:
 
 
 def _reachable_address(address: str, machine: str) -> str:
-    """Replace the host of an address with `machine` if the host is `*` or loopback."""
+    """Replace the host of an address with `machine` if the host is `*`, `0.0.0.0` or loopback."""
     for host in ("*", "0.0.0.0", "127.0.0.1", "localhost"):
         address = address.replace(f"tcp://{host}:", f"tcp://{machine}:")
     return address

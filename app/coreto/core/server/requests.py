@@ -75,6 +75,8 @@ class RequestTable:
         self._catalogue = context.catalogue
         self._admission = WriteAdmission(consensus, context.log, chat, self._admitted_writes)
         self._uncertain_writes = UncertainWrites()
+        """The keys of the writes that we have proposed or forwarded, and that may still be committed. `_fail` gives no
+        definite refusal for these."""
         self._pending: dict[int, PendingRequest] = {}
         """All requests, by number. Each is also in one of the next five collections."""
         self._held: dict[int, PendingRequest] = {}
@@ -97,10 +99,16 @@ class RequestTable:
     def add(
         self, origin: Origin, incoming: Incoming, key: RequestKey | None, time_limit: float, min_index: int, now: float
     ) -> None:
-        """Accept a request, which must be answered within `time_limit` seconds."""
+        """Accept a request, which must be answered within `time_limit` seconds.
+
+        `origin` is where the reply goes. `key` is the broker's deduplication key, the same in all copies of a write;
+        None for a read, or for a write that came to a server's own port. The reply must reflect the log up to
+        `min_index`.
+        """
         self._last_number += 1
         min_index = max(min_index, incoming.min_index)
         request = PendingRequest(self._last_number, origin, incoming, key, now + time_limit, min_index)
+        # The decoder puts a `Refused` in place of a request that is invalid.
         if isinstance(incoming.request, Refused):
             self._reply(request, "bad_request", refusal_data(incoming.request, self._catalogue))
         elif len(self._pending) >= REQUESTS_HELD_MAX:
@@ -141,6 +149,7 @@ class RequestTable:
             if outcome is None:
                 self._fail_ignored(request, command.key.session_id)
                 continue
+            # `outcome.position` is the index of the entry that took effect. For a retry, that is an earlier one.
             is_retry = outcome.position != index
             if is_retry and command.kind == "message":
                 # A name may have been protected or freed since the attempt that stored the message.
@@ -255,6 +264,7 @@ class RequestTable:
         request.forwarded_to = ""
         self._forwarded.pop(request.forward_number, None)
         self._held[request.number] = request
+        # Only the first hold sets the limit. It ends `hold_reserve` seconds early, so that a refusal arrives in time.
         if not request.hold_until:
             time_left = request.deadline - now
             request.hold_until = now + min(self._settings.hold_max, time_left - self._settings.hold_reserve)
@@ -303,6 +313,7 @@ class RequestTable:
             if request.number not in self._pending:
                 continue
             if request.key is None:
+                # Register our own session first. Its id is the index that this command will get.
                 if not self._own_session_id:
                     self._own_session_id = first_index + len(commands)
                     commands.append(session_command(self._name))
@@ -405,6 +416,7 @@ class RequestTable:
             request.read_seq = self._consensus.start_read_index(now)
         self._try_read(request, now)
         if request.number in self._pending:
+            # If our state is still too old after `read_wait` seconds, `tick` passes the read to `_forward_read`.
             self._set_timer(request, min(now + self._settings.read_wait, request.deadline))
 
     def _try_read(self, request: PendingRequest, now: float) -> None:

@@ -144,6 +144,7 @@ class JournalClient(ABC):
                     code=code,
                 )
             )
+        # A fault between the clients and a role to which they have no link gets advice of its own.
         if code == "no_link" and CLIENTS in (fields["source"], fields["target"]):
             name = fields["target"] if fields["source"] == CLIENTS else fields["source"]
             raise RefusedError(_(_NO_CLIENT_LINK, name=name), code)
@@ -162,6 +163,8 @@ class JournalClient(ABC):
         deadline = time.monotonic() + CONFIRMATION_SECONDS
         while True:
             faults = self.in_force()
+            # `faults.lagging` has the last confirmed mark of each role that is behind. A role that is not in it has
+            # nothing left to confirm.
             lagging_names = {name for name, mark in marks.items() if faults.lagging.get(name, mark) < mark}
             names = lagging_names | (marks.keys() - {role.name for role in faults.roles})
             if not names:
@@ -187,6 +190,7 @@ class RemoteJournalClient(JournalClient):
         return self._directory.address_of("journal", self._configured_address)
 
     def _exchange(self, request: ControlRequest, wait_ms: int) -> dict[str, Any]:
+        """Send a request without a token. `wait_ms` is ignored: the limit is always `INFO_TIMEOUT_MS`."""
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
             # Try a plain connection first, to fail at once if nothing listens. ZeroMQ would keep trying.
@@ -227,10 +231,12 @@ class ControlClient(JournalClient):
         """Return the proxy's address for publishers on this computer. `info` lacks it, so it is derived from the
         broker's address."""
         info = self.info()
+        # `successor` has the addresses of a machine that has taken over from this one; for `near`, see `info`.
         broker = str((info.get("successor") or info.get("near") or info)["broker"])
         if broker.startswith("inproc:"):
             return "inproc://xsub"
         scheme_and_host, _colon, port = broker.rpartition(":")
+        # `BROKER` and `XSUB` are the offsets of the two ports from the cluster's base port.
         return f"{scheme_and_host}:{int(port) - BROKER + XSUB}"
 
     def open(self, host: str = "", *, terminals: bool = False) -> NetworkAccess:
@@ -295,6 +301,7 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
+        """Return the error that fits: another machine uses the folder, its cluster is silent, or no cluster runs."""
         from coreto.launcher.data.folder import DataFolder, in_use_elsewhere_message  # as in `is_running`
 
         if machine := DataFolder(self._control_file.parent).in_use_elsewhere():

@@ -8,6 +8,8 @@ The input is the server's reply to `status`, which is read regularly. These keys
     lost_disks          the voters that came back without their data ("wiped")
     has_lost_majority   whether they are too many for the cluster to go on
     last, missing       the last index of the server's log, and how many entries it lacks
+    voters, role        the names of the voters, and whether this server is a "learner", which has no vote
+    coordinator, epoch  the coordinator's name (empty if none is known), and the number of its epoch
 """
 
 from __future__ import annotations
@@ -42,14 +44,17 @@ class ServerMessages:
         """When the server began to wait for other servers, or None if it is not waiting."""
         self._reminder_delay = FIRST_REMINDER_SECONDS
         self._is_behind = False
+        """Whether we have said that the server has fallen behind, and not yet that it has caught up."""
 
     def on_status(self, status: Mapping[str, Any], now: float, *, has_faults: bool = False) -> list[str]:
         """Return a notice for each change that this `status` shows. `has_faults`: whether network faults affect
         this server."""
+        # An empty status shows nothing, so it neither starts nor ends a wait.
         if status.get("quorum") is not True:
             return self._waiting_reminders(status, now, has_faults=has_faults) if status else []
         waited_seconds = now - self._alone_since if self._alone_since is not None else 0.0
         notices = []
+        # A first contact is no reconnection, and a short gap is not worth a notice.
         if waited_seconds >= FIRST_REMINDER_SECONDS and self._last_connected_status:
             notices.append(self._reconnected_notice(status, waited_seconds))
         self._alone_since = None
@@ -177,6 +182,7 @@ class ServerMessages:
                     name=self._name,
                 )
             ]
+        # A voter has this name, but this server is a learner (see `_is_voter`).
         if self._name in status["voters"]:
             return [
                 _(
@@ -219,6 +225,7 @@ class ServerMessages:
         ]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
+        """Say once that the log lacks more than `BEHIND_MAX` entries, and once more when it lacks none."""
         missing_entries = status["missing"]
         if self._is_behind and not missing_entries and not status.get("awaits_snapshot"):
             self._is_behind = False

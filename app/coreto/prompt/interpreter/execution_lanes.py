@@ -61,10 +61,12 @@ class PendingLine:
         self.has_begun = False
         """False while the line is queued, or waits for another queue."""
         self.token = new_cancel_token()
+        """`Lanes.cancel` cancels this, which also ends the waits of a line that is running."""
         self.submitted_at = time.monotonic()
         self.until = until
 
     def may_overtake(self, stuck_line: PendingLine) -> bool:
+        """Whether this line may begin while that earlier one is stuck; the rules are at the top of this file."""
         is_allowed = self.passes_faults if stuck_line.is_handed_over else self.is_urgent or stuck_line.lane == "chat"
         return self.lane != "leave" and is_allowed
 
@@ -88,6 +90,7 @@ class Lanes:
         self._queues: dict[Lane, deque[PendingLine]] = {lane: deque() for lane in get_args(Lane)}
         self._positions = itertools.count(1)
         self._changed = threading.Condition()
+        """Guards the queues and their lines, and wakes the lines that wait for their turn."""
         self._is_closed = False
 
     def submit(self, line: str, run: Callable[[], Outcome]) -> Future[Outcome]:
@@ -196,6 +199,11 @@ class Lanes:
         return max(times, default=-math.inf) - time.monotonic()
 
     def _run_in_order(self, line: PendingLine, run: Callable[[], Outcome], *, is_reported: bool) -> Outcome:
+        """In a thread of the line's queue: wait for the line's turn, and run it. Raise `CancelledError` if it is
+        cancelled first.
+
+        `is_reported`: whether to call `on_overtake` if the line begins before an earlier one has finished.
+        """
         with self._changed:
             while True:
                 if self._is_closed or line.token.is_cancelled:

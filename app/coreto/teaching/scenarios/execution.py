@@ -54,7 +54,11 @@ _Outcome = Literal["met", "missed", "too_slow"]
 
 
 class ScenarioRun:
-    """One run of a scenario, on the running cluster of `stage`."""
+    """One run of a scenario. What it observes goes into `evidence`, which the rules judge afterwards.
+
+    `stage` is the running cluster, with its recorded events. `meter` makes the deadlines that grow while the computer
+    stalls. `run_command` runs a line such as `/kill s3`, and `notify` shows a sentence to the user.
+    """
 
     def __init__(
         self,
@@ -65,10 +69,12 @@ class ScenarioRun:
         notify: Notify,
     ) -> None:
         self.names: dict[str, str] = {}
-        """The server that each placeholder stands for."""
+        """For each placeholder, such as `first`, the name of the server that it stands for."""
         self._are_names_used = False
         """Whether a command has used one of the placeholders in `FIXED_PLACEHOLDERS`."""
         self.evidence = Evidence()
+        """Its list `slow` has a sentence for each thing that could not be checked: because the computer was too slow,
+        or because a disk or a history could not be read."""
         self._scenario = scenario
         self._stage = stage
         self._meter = meter
@@ -80,8 +86,9 @@ class ScenarioRun:
         self._listeners: list[Listener] = []
         self._acknowledgement_counter = itertools.count(1)
         self._acknowledged = 0
+        """How many messages of all writers have been acknowledged."""
         self._step_start_position = 0
-        """Number of events before the commands of the latest step."""
+        """Number of events before the commands of the latest step. A step that waits for an event skips those."""
 
     # The parts of a run, in order.
 
@@ -122,6 +129,7 @@ class ScenarioRun:
 
     def end(self) -> None:
         """Wait until every writer receives acknowledgements again, stop all threads, and read the stored messages."""
+        # `late`: the number of listeners that start only after the last step.
         self._start_listeners(self._scenario.workload.late)
         self._observe_progress()
         for client_thread in (*self._writers, *self._readers):
@@ -273,6 +281,7 @@ class ScenarioRun:
 
     def _is_settled(self) -> bool:
         """Whether every running server has applied every acknowledged message."""
+        # An operation is one message of a writer, and `index` is its position in the log.
         newest = max((operation.index for writer in self._writers for operation in list(writer.operations)), default=0)
         return all(applied >= newest for applied in self._stage.applied().values())
 
@@ -314,6 +323,7 @@ class ScenarioRun:
         return all(applied >= self.evidence.newest for applied in self.evidence.applied.values())
 
     def _observe_clocks(self) -> None:
+        # How far apart the servers' clocks may be, if the scenario demands that at all.
         within = self._scenario.expect.clocks_within
         if not within:
             return
@@ -342,6 +352,7 @@ class ScenarioRun:
                 self.evidence.slow.append(_("The history of {name} could not be read: {error}", name=name, error=error))
 
     def _observe_subscribers(self) -> None:
+        """Wait until each listener has the last acknowledged message of each topic, and record what it has received."""
         last_seqs = {}
         for topic in self._topics():
             seqs = [operation.seq for operation in self.evidence.acknowledged if operation.channel == topic]
@@ -355,6 +366,7 @@ class ScenarioRun:
     # Writers, readers and listeners.
 
     def _topics(self) -> tuple[str, ...]:
+        """Return the channels that the listeners follow: all, unless the scenario names some."""
         return self._scenario.workload.listened or self._scenario.workload.channels
 
     def _start_listeners(self, count: int) -> None:
