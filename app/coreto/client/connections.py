@@ -109,6 +109,7 @@ class Connection:
         """Raise `AddressError` if the address cannot be used."""
         self.address = address
         self._pid = os.getpid()
+        """The process that has opened the socket; see `close`."""
         self.ping_timeout_ms = ping_timeout_ms
         self.is_remote = is_network_address(address)
         self.socket = connected_socket(
@@ -197,6 +198,7 @@ class Connections:
             settings, config.through, config.reference, self._may_connect_to, self._round_trips, allowed_servers
         )
         self._timers: dict[Endpoint, RoundTripTimer] = {}
+        """Only a connection to another computer has one."""
         self._last_shared_list = self.endpoint_choice.server_list
         """The server list as `_share_server_list` left it. If `endpoint_choice` has another, a reply brought that."""
         self._connections: dict[Endpoint, Connection] = {}
@@ -258,6 +260,7 @@ class Connections:
             for frames in receive_all(connection.socket, DRAIN_MAX):
                 yield from self._parse_reply(endpoint, frames, now)
             if _DISCONNECTED in events:
+                # ZeroMQ may have connected again by itself since, which shows that the other end is there.
                 has_reconnected = events[-1] == _HANDSHAKE
                 self._on_connection_lost(endpoint, now, is_reachable=has_reconnected)
             elif connection.address.startswith("inproc:") and not connection.socket.poll(0, zmq.POLLOUT):
@@ -279,6 +282,7 @@ class Connections:
             self._reopen_server()
         for endpoint, service in choice.take_probes():
             if endpoint in self._connections:
+                # A probe also asks for the server list.
                 self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True}, now)
         previous_connection = self._active
         self._active = self._connections.get(choice.current) if choice.current else None
@@ -305,10 +309,12 @@ class Connections:
         previous_cluster = self._last_shared_list.cluster
         choice.server_list = directory.latest or choice.server_list
         self._last_shared_list = choice.server_list
+        # The list has another cluster id than the previous one. An empty id means that we knew none.
         if previous_cluster not in ("", choice.server_list.cluster):
             choice.on_other_cluster(now)
 
     def _reopen_server(self) -> None:
+        """Close the connection to a server, and connect to the one that `EndpointChoice` has chosen, if we may."""
         choice = self.endpoint_choice
         self._server_generation = choice.generation
         self._close("server")
@@ -338,6 +344,7 @@ class Connections:
         choice = self.endpoint_choice
         self._last_checked = choice.server_list, config.directory.successor()
         roles = choice.server_list.roles
+        # `address` is that of the second connection, to a server or the reference; empty if there is none.
         has_left_broker = bool(choice.address) and not choice.has_broker
         if has_left_broker and "broker" in roles:  # believe the servers about where the broker is now
             # If both addresses are on this computer, keep the one that we were given. It may be 127.0.0.1, where the
@@ -376,6 +383,7 @@ class Connections:
         send(self._connections[endpoint].socket, (token, DELIMITER, raw))
 
     def _parse_reply(self, endpoint: Endpoint, frames: list[bytes], now: float) -> Iterator[Reply]:
+        """Yield the reply in `frames`, or nothing if it is malformed or answers a probe."""
         try:
             _service, data = read_reply(frames[-1])
         except UndecodableError:

@@ -85,6 +85,7 @@ class Answer(NamedTuple):
         remote_time = self.number(key)
         if remote_time is None:
             return None
+        # `received_at` is a `perf_counter` time, so convert it to the wall clock.
         local_time_at_reply = time.time() - (time.perf_counter() - self.received_at)
         local_time_at_midpoint = local_time_at_reply - self.round_trip / 2
         return remote_time - local_time_at_midpoint
@@ -103,8 +104,8 @@ def ask_direct(
     """Send a request to the reference or server at `address`; raise `ClientError` if it fails.
 
     `timestamp` is the format of the time in the request. Some external programs accept only one format. If there is a
-    `key`, the request goes to the port for peers, which also accepts membership changes. `timeout_ms`
-    replaces the usual waits for the connection and for the reply.
+    `key`, the request goes to the port for peers, `PEER_PORT_STEP` above that of `address`, which also accepts
+    membership changes. `timeout_ms` replaces the usual waits for the connection and for the reply.
     """
     target = _address_for_key(address, key)
     socket, monitor = _monitored_socket(context, zmq.DEALER, target, queue_until_connected=True, key=key)
@@ -138,6 +139,7 @@ def publish_direct(context: Context, address: str, frames: Sequence[bytes], *, k
     try:
         peer = _wait_connected(monitor, address, handshake_ms=CONNECT_MS)
         has_subscriber = _has_subscriber(socket, topic=frames[0])
+        # A subscription is a sign of life too, even without a handshake.
         if peer is _Peer.SILENT and not has_subscriber:
             raise _no_answer_error(address)
         socket.send_multipart(frames)
@@ -222,6 +224,7 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
         if event == zmq.EVENT_DISCONNECTED:  # the other end may close before it has said that it needs a key
             is_connected = False
             was_closed = True
+            # ZeroMQ connects again. From here on, only a handshake counts as success.
             deadline = connect_deadline
         elif event == zmq.EVENT_CONNECTED and not was_closed:
             # TCP has needed one round trip, and the handshake needs more.
@@ -250,6 +253,7 @@ def _ms_until(deadline: float) -> int:
 
 
 def _closed_error(address: str) -> UnreachableError:
+    # `usable_advice` takes the first wording whose flags the running command has.
     return UnreachableError(
         usable_advice(
             _(
@@ -288,6 +292,7 @@ def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
 
 
 def _has_subscriber(socket: Socket, topic: bytes) -> bool:
+    """Wait up to `SUBSCRIPTIONS_MS` for a subscription that matches `topic`. A subscription is a prefix."""
     deadline = time.monotonic() + SUBSCRIPTIONS_MS / 1000
     while wait_for_message(socket, _ms_until(deadline)):
         subscription = socket.recv()

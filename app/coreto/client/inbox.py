@@ -90,7 +90,9 @@ class _Reader:
         self.inbox = Inbox(DEFAULTS)
         self.received: deque[Received | ChannelChange] = deque()
         self.subscribed: set[str] = set()
+        """The topics for which this reader is subscribed at the proxy. They follow `inbox.names()`."""
         self.codes = Codes()
+        """The reader's name codes: the passwords with which it may fetch the private messages of protected names."""
         self.dropped = 0
         """How many publications were dropped because `received` was full. Only those of external servers are lost
         in this way: they have no number, so they cannot be fetched from a history later."""
@@ -122,12 +124,13 @@ class InboxWorker(Worker):
         self._reader_ids = itertools.count(1)
         self._readers: defaultdict[int, _Reader] = defaultdict(_Reader)
         self._new_reader_codes: dict[int, Codes] = {}
-        """The codes of new readers, until the thread takes them over."""
+        """The name codes of new readers, until the thread handles their first command. Only the thread adds to
+        `_readers`."""
         self._subscribers: defaultdict[str, list[_Reader]] = defaultdict(list)
         """The readers that have subscribed to each topic."""
         self._lamport = Lamport()
         self._pending_fetches: dict[bytes, tuple[Fetch, list[_Reader]]] = {}
-        """The readers that wait for the reply to each request."""
+        """Each unanswered fetch and the readers that wait for it, by its token: a number that the reply repeats."""
         self._fetch_count = 0
         self._connections: list[Connections] = []
         """One for each `READERS_PER_CONNECTION` readers. The fetches of all readers use them in turn."""
@@ -214,6 +217,7 @@ class InboxWorker(Worker):
         self._proxy.close()
 
     def _wait_on(self, connection: Connection) -> None:
+        """Let the loop of this thread wake when a message or a connection event arrives on a new connection."""
         self._selector.add(connection.socket, reports_sends=False)
         self._selector.add(connection.monitor, reports_sends=True)
 
@@ -222,6 +226,7 @@ class InboxWorker(Worker):
         self._selector.remove(connection.monitor)
 
     def on_message(self, message: bytes) -> None:
+        """Carry out a `_Command` from another thread. The first command of a reader creates its `_Reader`."""
         command = msgspec.msgpack.decode(message, type=_Command)
         reader = self._readers[command.reader]
         reader.codes = self._new_reader_codes.pop(command.reader, reader.codes)
@@ -300,6 +305,7 @@ class InboxWorker(Worker):
                 reader.inbox.on_proxy(now, is_up=is_up)
 
     def _poll_connections(self, ready: set[Socket], now: float) -> None:
+        """Pass on the replies to fetches, and let each connection switch between the broker and a server."""
         if len(self._readers) > READERS_PER_CONNECTION * len(self._connections):
             self._add_connections(now)
         has_new_endpoint = False
@@ -327,6 +333,8 @@ class InboxWorker(Worker):
             return
         self._lamport.receive_external(publication.clock)
         for reader in self._subscribers.get(publication.topic, ()):
+            # A numbered message, or the change of a channel, only causes a fetch. Any other publication goes straight
+            # to the reader's queue, so a full queue must drop it.
             is_in_history = publication.seq or publication.change
             if reader.is_full and not is_in_history:
                 reader.dropped += 1

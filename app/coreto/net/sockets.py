@@ -150,10 +150,8 @@ def bound_socket(
     from_clients: bool = False,
     guard: Guard = unguarded,
 ) -> Socket:
-    """Return a socket that is bound to all these addresses; raise `AddressError` if that fails.
-
-    `flag`: the command-line option that sets the addresses.
-    """
+    """Return a socket of this `kind`, such as `zmq.ROUTER`, that is bound to all these addresses. Raise `AddressError`
+    if that fails."""
     socket = context.socket(kind)
     _set_limits(socket, from_clients=from_clients)
     if kind == zmq.ROUTER:
@@ -173,7 +171,11 @@ def inner_socket(
     *,
     guard: Guard = unguarded,
 ) -> Socket:
-    """Return a bound socket that only roles of this cluster can use. Raise `AddressError` if that fails."""
+    """Return a bound socket that only roles of this cluster can use. Raise `AddressError` if that fails.
+
+    Without a `key`, an address that other computers can reach is refused, unless this process has called
+    `security.trust_network`.
+    """
     socket = bound_socket(context, kind, addresses=(), flag=flag)  # the key must be set before any address is bound
     if key is not None:
         require_key(key, socket)
@@ -251,6 +253,7 @@ def connected_socket(
 def send(socket: Socket, frames: Sequence[bytes]) -> bool:
     """Send a message without waiting; return False if the peer is disconnected or its queue is full."""
     try:
+        # Each frame but the last is marked as having a sequel. ZeroMQ delivers all of them or none.
         for frame in frames[:-1]:
             _send(socket, frame, _MORE_FOLLOWS)
         _send(socket, frames[-1], _DONTWAIT)
@@ -268,7 +271,7 @@ class _ReceivedCounter(threading.local):
 
 
 RECEIVED = _ReceivedCounter()
-"""How many messages the current thread has read with `receive_all`."""
+"""How many messages the current thread has read. A role's loop passes this count to its guard against spinning."""
 
 
 def receive_all(
@@ -372,6 +375,7 @@ def _port_of(address: str) -> str:
 def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     kind = socket.type
     queue = PUBLICATIONS_QUEUE if kind in (zmq.PUB, zmq.SUB, zmq.XPUB, zmq.XSUB) else QUEUE_MESSAGES
+    # `sndhwm` and `rcvhwm` ("high-water marks") limit the outgoing and the incoming queue of each connection.
     socket.sndhwm = ANSWERS_QUEUE if from_clients else queue
     # An XPUB gets no limit (0), because subscribers send it heartbeats (see `net.zmtp_heartbeats`). A limit would not
     # save memory either: a running XPUB moves all subscriptions to a list without one.
@@ -381,6 +385,7 @@ def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     socket.reconnect_ivl_max = RECONNECT_MAX_MS
     socket.handshake_ivl = HANDSHAKE_MS
     socket.backlog = BACKLOG
+    # Probe a connection that has been idle, so that one to a dead computer is closed.
     socket.tcp_keepalive = 1
     socket.tcp_keepalive_idle = socket.tcp_keepalive_intvl = KEEPALIVE_SECONDS
     socket.tcp_keepalive_cnt = KEEPALIVE_TRIES

@@ -172,10 +172,12 @@ class Serving:
         if not ready.isdisjoint(sockets.ports.sockets):
             messages += sockets.ports.from_peer_port()
             messages += sockets.ports.from_client_port()
+        # Replies to `AskServer`, for clock synchronization. They are passed to the node further down.
         clock_replies = list(sockets.from_external_peers(ready)) if has_rare_input else ()
         # Take the time again, after the messages have been read. Clock synchronization (Berkeley) uses it as their time
         # of arrival. An earlier time would make a round trip, and so the bound of a reading's error, seem too small.
         now = time.monotonic()
+        # The node extends its timers if this process was suspended since the previous turn.
         node.wake(now, wall_time(now))
         if has_rare_input:
             for replica in sockets.peers.read_disconnects(ready):
@@ -268,6 +270,7 @@ class Serving:
         """Pass on what has come from an external broker, from the reference, and from the proxy."""
         self._read_proxy_link(now)
         for route, raw in self._sockets.from_external_broker():
+            # The sender has shown no key, and the address of its computer is unknown.
             self.node.on_request(route, raw, now, trusted=False, source="")
             if self._traffic:
                 self._traffic.from_direct_client(raw)
@@ -312,7 +315,7 @@ class Serving:
             self._sockets.reply(effect.route, effect.body)
         elif type(effect) is SendPeer:
             self._send_peer(effect.to, effect.message)
-            self._storage_faults.after_send()
+            self._storage_faults.after_send()  # an injected fault may kill the server here
         elif type(effect) is SendBroker:
             self._sockets.to_broker(effect.message)
             self._storage_faults.after_send()
@@ -346,10 +349,13 @@ class Serving:
         self._sockets.peers.send(to, raw)
 
     def _persist(self, effect: Persist, now: float) -> None:
+        """Write to the disk, and tell the node. Meanwhile `stall_guard` reads the sockets if the disk is slow.
+        `_storage_faults` acts at the moments that an injected fault has chosen."""
         with self._sockets.stall_guard:
             self._storage_faults.before_persist(effect)
             self._store.persist(effect)
         self._has_written = True
+        # `cut`: a fault waits to kill the server around its next write to the log, which is this one.
         if self._storage_faults.cut and effect.log:
             self._report_last_write()
         self._storage_faults.after_persist(effect)

@@ -39,12 +39,14 @@ class Row(NamedTuple):
     entry_count: int
     counter: int
     replica: bytes
-    """With `counter`: the epoch in which the entries were written."""
+    """`counter` and `replica` are the two parts of the epoch in which the entries were written."""
     body: bytes
+    """The packed entries."""
     chain: int
+    """h(last): the chain hash after the last of them."""
     checksum: int
     has_config: int
-    """Whether one of the entries is a list of voters. A start finds those rows by this column."""
+    """Whether one of the entries is a list of voters. A starting server finds those rows by this column."""
 
 
 class Boundary(NamedTuple):
@@ -94,7 +96,7 @@ def chain_before(batch: Batch) -> int:
     """
     # One step forwards is `state = TABLE[(state ^ byte) & 0xFF] ^ (state >> 8)`. The highest byte of the new state
     # comes from the table's value alone, and no two values in the table have the same highest byte. So that byte shows
-    # which value was used, and the step can be undone.
+    # which value was used, and the step can be undone. A CRC-32 is its state with all bits inverted (`^ _MASK_32`).
     state = batch.chain ^ _MASK_32
     for byte in reversed(batch.body):
         table_index = _CRC_INDEX_BY_HIGH_BYTE[state >> 24]
@@ -147,6 +149,7 @@ class _DamageScanner:
         # Inside a damaged range: an intact row with a higher index ends it.
         if batch is not None and batch.first > self._damage_start.next_index:
             self._end_damage(batch.first - 1, chain_before(batch))
+            # `_trust` records `_expected` as the start of this row, so set that first.
             self._expected = Boundary(batch.first, chain_before(batch))
             self._trust(batch)
         else:
@@ -170,6 +173,7 @@ class _DamageScanner:
             self._end_damage(last, row.chain if is_plausible else None)
 
     def _continues_log(self, batch: Batch) -> bool:
+        # Checks 2 and 3. `is_intact` tests the chain, and not the checksum of the row.
         return batch.first == self._expected.next_index and is_intact(batch, self._expected.chain)
 
     def _trust(self, batch: Batch) -> None:
@@ -177,6 +181,7 @@ class _DamageScanner:
         self._expected = Boundary(batch.last + 1, batch.chain)
 
     def _end_damage(self, last: int, chain: int | None) -> None:
+        """Close the current damaged range at entry `last`. `chain`: the hash that this entry must have, if known."""
         assert self._damage_start is not None
         start = self._damage_start
         if self.damages and self.damages[-1].last + 1 >= start.next_index:  # merge it with the range that it touches

@@ -51,7 +51,8 @@ class StoreError(ExplainedError):
     """Raised if a file cannot be used."""
 
     def advising(self, remedy: Sentence) -> str:
-        """Return the error message. For a damaged file, it ends with `remedy`."""
+        """Return the error message. A `DamagedFileError` ends it with `remedy` in place of its own; other errors ignore
+        `remedy`."""
         return str(self)
 
 
@@ -99,6 +100,7 @@ def open_database(
         make_folder(path.parent)
         path.touch(OWNER_ONLY_FILE)
         _refuse_damaged_wal(path, remedy)
+        # With `isolation_level=None`, Python begins no transactions by itself; `Transaction` does that.
         connection = sqlite3.connect(path, timeout=BUSY_SECONDS, isolation_level=None, cached_statements=256)
     except (OSError, DiskError) as error:
         raise unusable(path, error, remedy) from None
@@ -154,8 +156,10 @@ def damaged(problem: Sentence | str) -> DiskError:
 
 
 def explain(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> Sentence:
-    """Return the error and its remedy as a sentence, with no full stop at the end."""
+    """Return why a running role halts, as a sentence with no full stop at the end. Only that for a damaged file has the
+    `remedy`."""
     code = _primary_code(error)
+    # An error from `damaged` may carry a `Sentence`, which stays untranslated until it is shown.
     problem = error.args[0] if error.args and isinstance(error.args[0], Sentence) else str(error)
     if code in _DAMAGED:
         return Sentence("file_damaged", {"path": str(path), "problem": problem, "remedy": remedy})
@@ -190,6 +194,8 @@ def unusable(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> 
 
 
 def _refuse_damaged_wal(path: Path, remedy: Sentence) -> None:
+    """Raise `DamagedFileError` if SQLite would silently drop commits from its write-ahead file (WAL), whose records are
+    called frames."""
     frame = find_wal_damage(path)
     if frame is not None:
         problem = _(
@@ -207,6 +213,7 @@ def _prepare(
     # the lock when the process exits. If this is set before the first read, SQLite also needs no extra file for shared
     # memory, so it can read the database even on a full disk.
     connection.execute("PRAGMA locking_mode = EXCLUSIVE")
+    # `user_version` holds the number of our format. A file without tables or indexes (`object_count`) is new.
     (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (version,) = connection.execute("PRAGMA user_version").fetchone()
     (object_count,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()

@@ -11,6 +11,9 @@ server answers is sent at 0 s, 1.5 s and 3 s (`copy_after`), and gets `unknown` 
 A *link* is ZeroMQ's routing id of a server's connection. A server's *incarnation* counts its starts; after a restart it
 does not answer the copies that it got before.
 
+Before it can send writes, the broker *registers* a session: the coordinator commits an entry, whose log index becomes
+`_session.id`. That is 0 until then. A write's key is this id with the write's number (`seq`).
+
 The usual path of a write is `on_request`, `_accept_write`, `_send_copy` and `flush`. Its reply takes `on_answers`,
 `_on_answer` and `_complete`.
 """
@@ -120,11 +123,13 @@ class Dispatch:
         incoming = read(raw)
         incoming.source = source
         self._lamport.receive_external(incoming.clock)
+        # The rate limit applies to each connection, and for writes also to each computer except the teacher's.
         connection = route[0]
         is_write = incoming.is_write
         writing_machine = source if is_write and source != TEACHER else ""
         if self._has_rate_limit and not self._rate_limit.take_token(connection, now, writing_machine):
             self._rate_limit.delay_refusal(connection, (route, incoming), now)
+        # `read` has found the request invalid, so no server needs to see it.
         elif isinstance(incoming.request, Refused):
             self._reply(route, incoming, refusal_data(incoming.request, self._catalogue) | self._epoch_data(), now)
         elif is_write:
@@ -160,6 +165,7 @@ class Dispatch:
 
     def on_session_registered(self, link: bytes, message: SessionRegistered, now: float) -> None:
         self._lamport.receive(message.clock)
+        # `nonce` repeats the name of the broker that has asked, which may be one from before a restart.
         if not self._session.id and message.nonce == self._name and link in self._servers.by_link:
             self._session.on_registered(message.session_id)
             self._effects.append(Report(BrokerOpened(role="broker", start=message.session_id)))
@@ -225,6 +231,7 @@ class Dispatch:
         elif has_requests or not self._session.id:
             next_check_at = self._next_probe_at
         else:
+            # Idle: wake only to notice a server whose heartbeats have stopped.
             next_check_at = self._servers.earliest_timeout() + self._settings.heartbeat
         return min(self._timers.earliest(), self._rate_limit.deadline(), next_check_at)
 
@@ -298,6 +305,7 @@ class Dispatch:
 
     def _new_request(self, number: int, route: Route, incoming: Incoming, now: float) -> UnansweredRequest:
         """Return a request that is queued for sending, and whose timer runs."""
+        # If this process was suspended, the request may have waited in the socket. That counts against its limit.
         arrived_at = self._suspension.arrival_time(now, has_servers=bool(self._servers.by_link))
         deadline = arrived_at + self._settings.broker_budget
         is_write = number > 0
@@ -376,6 +384,8 @@ class Dispatch:
             request.session_id = session.id
         key = RequestKey(request.session_id, number, session.first_unanswered) if request.is_write else None
         left_ms = int((request.deadline - now) * 1000) if now < request.deadline else 0
+        # `first_unanswered` in the key tells the servers which outcomes are still needed. `max_index_returned` is the
+        # highest log index that any reply has shown.
         item = WorkItem(number, key, left_ms, session.max_index_returned, request.incoming, request.last_copy_number)
         self._outgoing[server.link, incarnation].append(item)
 
@@ -395,6 +405,8 @@ class Dispatch:
         request = (self._writes if answer.number > 0 else self._reads).get(answer.number)
         if request is None:
             return
+        # Final codes are "ok" and "refused": for a write, its log entry was applied, so all copies end alike. The
+        # `DEFINITE_REFUSALS` below say only that this one copy is not in the log.
         is_final = answer.code in FINAL_CODES
         if answer.code == "bad_request":
             # Copy 1 of a write may be in the log, unanswered, when the teacher mutes its author and copy 2 is refused.
@@ -406,6 +418,7 @@ class Dispatch:
         copy = request.find_copy_in_flight(answer.copy, link)
         if copy is None:
             return
+        # The servers do not know the write's session any more. If that is our current one, we need a new one.
         if answer.code == LOST_SESSION:
             self._session.on_expired(request.session_id)
         if answer.code in DEFINITE_REFUSALS:
@@ -498,6 +511,8 @@ class Dispatch:
         """Return whether the sender of a heartbeat belongs to the cluster that is served from now on."""
         previous_cluster = self._served.cluster
         if not self._served.on_heartbeat(ready.cluster, now, was_served=ready.was_served):
+            # A server of another cluster is ignored at first, because that cluster may be replacing ours. It is told to
+            # stop only once that is ruled out (see `served_cluster`).
             if self._served.must_stop(ready.cluster):
                 self._refuse_server(link, ready)
             return False

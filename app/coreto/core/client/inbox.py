@@ -84,7 +84,7 @@ class Topic(msgspec.Struct, eq=False):
     last_seq: int = LATEST
     """The seq of the latest delivered message, or `LATEST` before the first reply."""
     created: int = 0
-    """The log index at which the channel was created, or 0 if it is unknown."""
+    """The id of the channel, or 0 if it is unknown."""
     about: str = ""
     """The line of text that describes the channel. Users call that its topic."""
     renamed_by: str = ""
@@ -147,6 +147,7 @@ class Inbox:
         if topic is None:
             return  # a SUB socket also receives topics that only begin like ours
         topic.last_activity_at = now
+        # Deliver a message without a number at once. For any other, and for the change of a channel, fetch.
         if publication.seq == 0 and not publication.change:  # from another author's server, which has no history
             self._deliveries.append(publication)
         elif publication.index > topic.complete_index:
@@ -196,9 +197,11 @@ class Inbox:
         topic.created = page.created
         topic.about = page.about
         topic.pending_name = ""
+        # `more`: the reply had no room for all messages. A fetch for `LATEST` wants only one anyway.
         if page.more and fetch.after != LATEST:
             self._fetch(topic, now)
             return
+        # `page.index` is how far the server has applied the log, so the page lacks no message up to there.
         last_message_index = page.messages[-1].index if page.messages else 0
         topic.complete_index = max(topic.complete_index, page.index, last_message_index)
         pace = min(FETCH_PACE, self._pace * max(1, len(page.messages)))
@@ -267,6 +270,7 @@ class Inbox:
         """
         topic.pending_name = new_name
         name_holder = self._topics.get(new_name)
+        # A subscription without a channel id has not found its channel yet, so it is simply replaced.
         if name_holder is None or not name_holder.created:
             self._deliveries.append(ChannelChange(topic.name, "rename", new_name, topic.renamed_by))
             del self._topics[topic.name]
@@ -304,6 +308,7 @@ class Inbox:
         for message in messages:
             if message.seq == topic.last_seq + 1:
                 topic.last_seq = message.seq
+                # A successor starts at seq 0, and so may fetch messages from before `complete_index`. Skip them.
                 if message.index > topic.complete_index:
                     self._deliveries.append(message)
 
@@ -317,6 +322,7 @@ class Inbox:
             topic.announced_index = topic.complete_index
 
     def _fetch_due_at(self, topic: Topic) -> float:
+        """Return the time of the next fetch, by the three cases at the top of this file."""
         if topic.is_behind:
             return topic.next_fetch_at
         if topic.last_activity_at < self._polls_until:
@@ -342,6 +348,7 @@ def _is_stale(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
     # is of use before.
     has_start_changed = (fetch.after == LATEST) != (topic.last_seq == LATEST)
     is_for_other_position = has_start_changed or fetch.after > topic.last_seq
+    # The subscription has changed its channel id since the fetch, and the reply is not about the new one.
     is_for_other_channel = topic.created not in (fetch.created, page.created)
     is_older_than_last_reply = 0 < page.index < topic.complete_index
     return is_for_other_position or is_for_other_channel or is_older_than_last_reply

@@ -38,6 +38,7 @@ ATTEMPTS_MAX = 1_000_000
 attempt 2 of request 7."""
 
 _RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
+"""The errors after which a request is sent again."""
 
 
 class Attempt(msgspec.Struct, frozen=True):
@@ -63,7 +64,9 @@ class OpenRequest(msgspec.Struct):
     service: str
     data: dict[str, Any]
     deadline: float
+    """When to give up. A slow network adds `RoundTrips.allowance` to it."""
     retry_at: float = 0.0
+    """When to send the next attempt, whether or not the latest has been answered."""
     attempts: int = 0
     """Number of attempts so far."""
     awaits_reply: bool = False
@@ -100,6 +103,7 @@ class Session:
         """Start a request and return its number. `timeout` replaces the usual time limit, in seconds."""
         self._last_number += 1
         if service in WRITES:
+            # An `id` that the caller has put in `data` takes precedence.
             data = {"id": self._new_id(), **data}
         deadline = now + (timeout or self._settings.client_deadline)
         request = OpenRequest(self._last_number, service, data, deadline)
@@ -126,6 +130,7 @@ class Session:
         if code != "ok" and attempt != request.attempts:
             return  # the latest attempt may still succeed
         request.awaits_reply = False
+        # A broker sets `final` if its servers would execute a retry a second time.
         is_retryable = code in _RETRYABLE_CODES and not data.get("final")
         # `no_quorum` usually ends a request. But if an earlier attempt may be in the log, "not stored" could be false,
         # so we keep trying until we learn the outcome or time out.
@@ -193,6 +198,7 @@ class Session:
         return results
 
     def _queue_attempt(self, request: OpenRequest, now: float) -> None:
+        # `client_attempt` is the wait for one reply, and `worst` the longest of the measured round trips.
         request.retry_at = now + self._settings.client_attempt + self._round_trips.worst
         self._unsent[request.number] = request
 
@@ -213,6 +219,8 @@ def _earlier_attempt_may_succeed(request: OpenRequest, refusal: dict[str, Any]) 
 
 
 def _code_at_timeout(request: OpenRequest) -> str:
+    """Return `silence` if no reply ever came, `unknown` if an attempt may have taken effect, or else the latest
+    error."""
     if request.code == "silence":
         return "silence"
     is_unanswered_write = request.awaits_reply and request.service in WRITES

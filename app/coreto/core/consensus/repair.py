@@ -124,6 +124,7 @@ class Repair:
         if message.cluster != self._identity.cluster or not isinstance(message, RepairReply):
             return
         pending_reply = self._pending_replies.get(message.sender)
+        # A reply without entries counts as the answer to a probe.
         if pending_reply is not None and message.batches:
             pending_reply.on_arrived(now)
         elif pending_reply is not None:
@@ -165,6 +166,7 @@ class Repair:
     def _begin_range(self) -> None:
         if self._damaged_ranges:
             self._next_index = self._damaged_ranges[0].first
+            # `before` is the running CRC of the intact entry before the range.
             self._previous_crc = self._damaged_ranges[0].before
         self._unverified_batches = []
 
@@ -172,6 +174,7 @@ class Repair:
         self._next_round_at = now + RETRY_INTERVAL
         if self._asks_reference:
             self._outbox.ask_reference(ListServers())
+        # Ask only the source while it makes progress, and otherwise all peers.
         has_source = self._source in self._pending_replies and now < self._progress_timer.expires_at(SOURCE_TIMEOUT)
         for voter in self._peers:
             if not has_source or voter.replica == self._source:
@@ -182,6 +185,7 @@ class Repair:
         """Ask a peer for the next entries, or send it a probe while its reply may be on its way (R1)."""
         next_message = self._pending_replies[peer].take_due(now)
         if next_message is not None:
+            # Ask for the entries after the last one that we have received. With `upto == after`, that is a probe.
             after = self._next_index + self._unverified_count - 1
             upto = self._damaged_ranges[0].last if next_message is NextMessage.REQUEST else after
             self._outbox.send(peer, RepairRequest(after=after, upto=upto))
@@ -195,6 +199,9 @@ class Repair:
 
         Entries that continue the running CRC are collected. They are stored once the sender has committed them, or they
         end with the expected CRC. If they fill the range without either, they are dropped.
+
+        `sender_commit`: the last index that the sender knows to be committed. `batch.chain` is the running CRC after a
+        batch, and `damage.chain` the one that our disk expects at the end of the range, or None if that is unknown.
         """
         if not batches:
             return False
@@ -213,6 +220,7 @@ class Repair:
             expected_index = batch.last + 1
             crc = batch.chain
         self._unverified_batches.extend(batches)
+        # We have stepped back, so the CRC on our disk is of no use. Only committed entries will do.
         if self._differs_at:
             return self._replace_diverged_suffix(sender_commit)
         are_committed = sender_commit >= batches[-1].last

@@ -47,9 +47,13 @@ class _Assessment:
         self._observations = observations
         self._processes: Mapping[str, ProcessState] = _current_processes(observations, processes)
         self._report = processes or _NO_REPORT
+        """The supervisor's whole report; `_processes` is only the state of each program in it. Its `cuts` are the
+        directions (from, to) that an injected fault blocks, and its `stops` say why programs have ended by
+        themselves."""
         # Count only the cuts between programs that the supervisor still controls. A joined server that has lost its
         # supervisor ends its injected faults by itself.
         self._links = Links(cut for cut in self._report.cuts if self._processes.keys() >= set(cut))
+        # The replies to `status`, by server, without those of servers that have been stopped since.
         self._statuses = {
             name: observation.status
             for name, observation in observations.statuses.items()
@@ -77,6 +81,7 @@ class _Assessment:
         without_proxy = [name for name in alive if self._lacks_proxy(name)]
         unlisted = [name for name in alive if self._lacks_reference(name)]
         lost_disks, survivor = self._lost_data() if service == "lost_data" else ((), "")
+        # Only then is what `source` says about the coordinator and the class known to be up to date.
         is_current = service in ("working", "external")
         return ClusterState(
             service=service,
@@ -129,6 +134,7 @@ class _Assessment:
         return sum(map(self._is_stopped, self._voter_names))
 
     def _has_role(self, role: str, has_answered: bool | None) -> bool | None:
+        """Whether the proxy or the reference works; None if that is unknown."""
         if self._is_stopped(role):
             return False
         return None if self._was_restarted(role) else has_answered
@@ -152,6 +158,7 @@ class _Assessment:
         return ("broker", name) in self._report.cuts and (name, "broker") not in self._report.cuts
 
     def _lacks_reference(self, name: str) -> bool:
+        """Whether a live voter's heartbeats fail to reach the reference."""
         if self._is_blocked(name, "reference"):  # the reference lists it for some seconds more
             return True
         is_listed = name in (self._observations.listed or ())
@@ -298,12 +305,15 @@ class _Assessment:
         # The coordinator's `behind` is about the voter's former disk, so we show none.
         if is_blank or name in coordinator.learners:
             return Voter(state, None, silent, is_rejoining=name in coordinator.learners)
+        # `behind` is None until the voter has confirmed an entry to this coordinator.
         has_replied = copy is not None and copy.behind is not None
         # The coordinator's `behind` dates from the voter's last reply, and the disk may have been wiped since. So we
         # use it only if the voter has answered us or the coordinator during this check.
         is_disk_seen = status is not None or (state == "alive" and self._has_just_replied(name, copy, coordinator))
         behind = copy.behind if copy and is_disk_seen else None
         has_data = has_data or (state == "alive" and behind is not None)
+        # `last` is the last index of a log, so `coordinator.last - behind` is where the coordinator thinks that this
+        # voter's log ends.
         if behind and state == "cut_off" and status and (status.last or 0) > (coordinator.last or 0) - behind:
             # Its own log is longer than the coordinator knows, because its acknowledgements were lost.
             behind = None
@@ -326,6 +336,7 @@ class _Assessment:
         return self._observations.statuses[name].time > self._replied_at(copy, coordinator) + HEARD_SECONDS
 
     def _replied_at(self, copy: Copy, coordinator: ServerStatus) -> float:
+        """Return when a voter last answered the coordinator, on the clock of the checking program."""
         return self._observations.statuses[coordinator.name].time - copy.silent
 
     def _state_of_follower(self, name: str, copy: Copy | None, coordinator: ServerStatus) -> VoterState:
@@ -378,6 +389,7 @@ class _Assessment:
         because an unplugged machine is as silent as a dead one."""
         if name in self._report.stops:
             return "down"
+        # `unasked`: we know no address for it, so its silence proves nothing.
         might_answer = self._observations.reaches_server_ports and name in self._observations.unasked
         return "unknown" if might_answer else "unresponsive"
 
@@ -416,6 +428,7 @@ class _Assessment:
     # Who reaches whom.
 
     def _sides(self, voters: Mapping[str, Voter], learners: Mapping[str, VoterState]) -> tuple[tuple[str, ...], ...]:
+        """Group the running servers by who reaches whom. Those that work with the coordinator come first."""
         states = {**{name: voter.state for name, voter in voters.items()}, **learners}
         working_side = [name for name, state in states.items() if state == "alive" and self._coordinator is not None]
         others = [name for name, state in states.items() if state in ("alive", "cut_off") and name not in working_side]
@@ -446,6 +459,7 @@ class _Assessment:
         return is_anybody_lost or self._links.has_cut([name for name in voters if not self._is_stopped(name)])
 
     def _spare_count(self, voters: Mapping[str, Voter]) -> int:
+        """Return how many more voters may fail, whichever they are."""
         counting_names = [name for name, voter in voters.items() if voter.counts]
         return self._links.spare_count(counting_names, len(voters) // 2 + 1)
 
@@ -469,6 +483,7 @@ def _current_processes(observations: Observations, processes: Processes | None) 
     """
     if processes is None:
         return {}
+    # `position` is a counter that orders checks and reports. So this asks whether the report is the newer one.
     if (processes.position, processes.time) >= (observations.position, observations.began_at):
         return dict(processes.states)
     return {name: "running" if name in observations.statuses else state for name, state in processes.states.items()}

@@ -39,6 +39,7 @@ Writes = Literal["stored", "slow", "unsent", "misrouted", "waiting", "refused", 
 | `misrouted` | the service works, but the broker reaches only servers without a majority |
 | `waiting` | an election |
 | `refused` | no majority |
+| `unknown` | none of these, or a problem with the NATS stream |
 """
 
 Condition = Literal["healthy", "degraded", "unsent", "misrouted", "electing", "refused", "silent", "unknown"]
@@ -104,6 +105,7 @@ class ClusterState(msgspec.Struct, frozen=True):
     reachable_count: int | None = None
     """With `no_quorum`: how many voters can be reached, if that is known to be the cause."""
     broker: BrokerPath | None = None
+    """What became of the check's request through the broker; None if that is unknown."""
     has_reference: bool | None = None
     has_proxy: bool | None = None
     listed: tuple[str, ...] = ()
@@ -113,7 +115,7 @@ class ClusterState(msgspec.Struct, frozen=True):
     cut_from_reference: tuple[str, ...] = ()
     """The same for the reference."""
     lost_disks: tuple[str, ...] = ()
-    """With `lost_data`: the voters that have returned with a blank disk."""
+    """With `lost_data`: the voters that have returned with a blank disk, or with an older copy."""
     survivor: str = ""
     """With `lost_data`: a server that still has the log, and knows that no majority has."""
     false_announcement: str = ""
@@ -166,6 +168,7 @@ class ClusterState(msgspec.Struct, frozen=True):
 
     @property
     def writes(self) -> Writes:
+        # Silence means a refusal only if all voters are known to be stopped (`contact_count` is 0).
         if self.service in ("no_quorum", "lost_data") or (self.service == "silent" and self.contact_count == 0):
             return "refused"
         if self.stream_failure is not None:
@@ -174,6 +177,8 @@ class ClusterState(msgspec.Struct, frozen=True):
             return "slow"
         if self.service != "working":
             return "waiting" if self.service == "electing" else "unknown"
+        # The broker's path: `refuses` is a refusal and `unconfirmed` no reply, although the broker reaches some server.
+        # With `stranded` only the broker itself answers, and with `silent` nobody.
         if self.broker in ("refuses", "unconfirmed"):
             return "misrouted"
         return "unsent" if self.broker in ("silent", "stranded") else "stored"
@@ -194,6 +199,7 @@ class ClusterState(msgspec.Struct, frozen=True):
     def is_refusing(self) -> bool:
         """Whether every voter that answers has noticed that there is no majority, so that none holds a write."""
         statuses = [status for name, status in self.statuses.items() if name in self.voters]
+        # A voter that reports the role "learner" has come back with a blank disk.
         return self.writes == "refused" and all(status.lacks_quorum or status.role == "learner" for status in statuses)
 
     def state_of(self, name: str) -> VoterState:
