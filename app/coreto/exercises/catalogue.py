@@ -7,7 +7,8 @@ A level is tested with many seeds. Each seed gives these runs, as far as the lev
 3. *Brief* runs: aimed runs that follow a hand-made plan against a rare bug (`brief_runs`).
 4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
 
-A *source* is a function that draws faults, or a whole run, from a random generator.
+A *source* is a function that draws faults, or a whole run, from a random generator. A *strike* is a group of faults in
+an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. Levels are numbered from 1.
 """
 
 from __future__ import annotations
@@ -53,7 +54,8 @@ from coreto.texts import N_
 
 
 class OccasionalRun(NamedTuple):
-    """A run that only one seed in `period` has, because it is costly or finds its bugs soon."""
+    """A run that only one seed in `period` has, because it is costly or finds its bugs soon. With a period of 10, these
+    are the seeds 9, 19, 29 …"""
 
     source: BriefRunSource
     period: int
@@ -106,6 +108,7 @@ class Exercise(NamedTuple):
 
     def runs_per_seed(self, level_number: int) -> int:
         """Return how many runs every seed has, without the occasional ones."""
+        # The 1 is the blind run.
         return 1 + len(self.aimed_runs[level_number - 1]) + len(self.levels[level_number - 1].brief_runs)
 
     def count_runs(self, level_number: int, seeds: range) -> int:
@@ -117,6 +120,7 @@ class Exercise(NamedTuple):
         """Return all runs of one seed, in the order in which the search tries them."""
         schedules = [self.draw_schedule(level_number, seed)]
         level = self.levels[level_number - 1]
+        # If the exercise has clients that post texts, a strike may also hand a node a new one (`REQUEST`).
         harms = level.harms + ([Harm.REQUEST] if self.judge.takes_texts else [])
         random = Random(f"{self.name}/{level_number}/{seed}/aimed")
         for source in self.aimed_runs[level_number - 1]:
@@ -139,9 +143,11 @@ class Exercise(NamedTuple):
 _BAD_LINKS = (losses, delays, duplicates)
 _PERFECT = Level(N_("a perfect network"))
 _LOSSES = Level(N_("delays, losses and duplicates"), _BAD_LINKS)
+# `draw_tears` and the `draw_torn_…` sources crash a node between two of its calls of `store`.
 _TEARS = OccasionalRun(draw_tears, 10)
 _RESTARTS = Level(
     N_("crashes and restarts"),
+    # `power_cuts` crash all nodes. `forgetful_bridges` restart the only node that links two groups.
     (*_BAD_LINKS, restarts, power_cuts, forgetful_bridges),
     has_permanent_crashes=True,
     occasional_runs=(_TEARS,),

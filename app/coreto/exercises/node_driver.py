@@ -2,6 +2,9 @@
 
 It calls her handlers, and checks the arguments of her actions. The computer (`simulation`) gets only well-formed
 actions, and never touches her objects.
+
+A `Misuse` is an action that is not allowed, such as a message to a node that does not exist. The *monitor* belongs to
+her loaded file, so all nodes share it. It knows which handler is running, and keeps a `Misuse` that she has caught.
 """
 
 from __future__ import annotations
@@ -85,8 +88,10 @@ class NodeDriver:
         self._timer_names: dict[str, object] = {}
         """The reverse: her name for each label."""
         self._caches: dict[object, object] = {}
+        """The contents of her `functools` caches for this node. They are in memory, so a crash empties them."""
         self._last_time = 0.0
         self._steps_at_this_time = 0
+        """How many earlier steps of this node had the time `_last_time`. It gives such steps different seeds."""
 
     @property
     def is_up(self) -> bool:
@@ -101,6 +106,8 @@ class NodeDriver:
         monitor.step = step
         monitor.caches = self._caches
         monitor.call_count += 1
+        # `stop_at` is the number of a call and its failure. That call has ended its process before, as an endless loop
+        # does, so this replay reports the failure without making the call.
         if monitor.stop_at is not None and monitor.stop_at[0] == monitor.call_count:
             return monitor.stop_at[1]._replace(evidence=(step,))
         # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
@@ -117,6 +124,7 @@ class NodeDriver:
                 self._call_handler(step)
         except BaseException as error:
             return solution.failure_of(error)._replace(evidence=(step,))
+        # The handler has returned, but it fails all the same if it has caught a `Misuse`.
         refusal = monitor.take_refusal()
         return refusal and refusal._replace(evidence=(step,))
 
@@ -128,6 +136,8 @@ class NodeDriver:
         return {} if self._node is None else variables_of(self._node)
 
     def _call_handler(self, step: Step) -> None:
+        """Start the node if it is down. Otherwise `step.subject` is the message, the timer's label or the request, and
+        the `cause` of a message is the step that sent it."""
         if self._node is None:
             self._start()
         elif step.kind is _MESSAGE:
@@ -176,6 +186,7 @@ class NodeDriver:
 
     @_action
     def store(self, values: dict[str, object]) -> None:
+        # `str.__str__` gives a plain string, even if she has passed a subclass of `str`.
         packed_values = {str.__str__(name): _pack(value, self._bytes_max) for name, value in values.items()}
         self._computer.store(Store(_calling_line(), list(packed_values), packed_values))
 

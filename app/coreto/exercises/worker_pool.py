@@ -41,7 +41,8 @@ Result = TypeVar("Result")
 
 
 def default_jobs() -> int:
-    """Return the number of cores, or fewer if so many workers at their limit would fill the memory."""
+    """Return the number of cores, or fewer if the memory is too small. Each worker counts with one and a half times its
+    memory limit."""
     cores = os.cpu_count() or 1
     if sys.platform == "linux":
         cores = len(os.sched_getaffinity(0))
@@ -49,6 +50,7 @@ def default_jobs() -> int:
 
 
 def result_of(future: Future[Result]) -> Result:
+    """Like `future.result()`, but Ctrl-C interrupts it on Windows too (see `WAKE_SECONDS`)."""
     while not future.done():
         wait([future], WAKE_SECONDS)
     return future.result()
@@ -61,6 +63,7 @@ class WorkerPool:
         self._setup = Setup(path, source, limits, language())
         self._jobs = jobs
         self._threads = ThreadPoolExecutor(jobs, "exercise")
+        """Each task occupies one of these threads, which passes it to a worker and waits for the result."""
         self._lock = threading.Lock()
         self._idle_workers: list[WorkerProcess] = []
         self._busy_workers: set[WorkerProcess] = set()
@@ -88,6 +91,7 @@ class WorkerPool:
 
     @cached_property
     def exercise(self) -> Exercise:
+        """The exercise that the learner's file solves. A worker must load the file to find that out."""
         return EXERCISES[result_of(self._submit(Search.exercise_name))]
 
     def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
@@ -96,6 +100,7 @@ class WorkerPool:
             return shortest_failure(results)
 
     def count_messages(self) -> float:
+        """Return the average number of messages in a run without faults."""
         average: float = result_of(self._submit(Search.count_messages))
         return average
 
@@ -117,6 +122,7 @@ class WorkerPool:
         return failed_run
 
     def _results(self, level: int, seeds: range, on_seed: Callable[[int], None] | None) -> Generator[SeedResult]:
+        """Yield each seed with its failed run or None, in order. Stop after a seed that exceeds a limit."""
         futures: deque[Future[FailedRun | None]] = deque()
         next_seed = seeds.start
         try:
@@ -148,6 +154,7 @@ class WorkerPool:
         A worker that died without a reply has not said which schedule it ran. The result then has no steps, and
         `seed_schedule` only serves to name the seed.
         """
+        # The whole search has used up its time or steps, so no single handler is to blame.
         if stopped.failure.rule == TOO_SLOW:
             raise FailureError(stopped.failure)
         if stopped.schedule is not None:
@@ -191,7 +198,7 @@ def _descriptor_of(stream: TextIO) -> int:
     try:
         return stream.fileno()
     except OSError:  # another program has called `main`, and replaced the stream
-        return 2
+        return 2  # standard error
 
 
 @contextmanager

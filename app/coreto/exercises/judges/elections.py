@@ -2,7 +2,10 @@
 
 In both, each node calls `report(coordinator=…)` whenever it learns of a coordinator. `on_report` fails the run at once
 if a report must never happen (`violation`). `unmet_goal` says what the nodes have not yet achieved (`too_late`), which
-fails the run only if it lasts beyond the deadline.
+fails the run only if it lasts beyond the deadline. Both functions take the name of the broken rule, a text, and the
+steps that are the evidence.
+
+Nodes are numbers. `up_since`, from `Judge`, has the nodes that are up, each with the time of its last start.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ class _ElectionJudge(Judge):
         self._beliefs: dict[int, _Belief] = {}
         """What each node has reported last, since its last start."""
         self._last_change: tuple[_Belief, _Belief] | None = None
-        """The last time that a node has named another coordinator than before."""
+        """The old and the new belief, from the last time that a node named another coordinator than before."""
 
     def on_report(self, step: Step, report: Report) -> None:
         belief = _Belief(report.result["coordinator"], report.result.get("epoch", 0), step)
@@ -75,6 +78,7 @@ class _ElectionJudge(Judge):
         return None
 
     def lapse_since(self, time: float) -> Failure | None:
+        """Return a failure if a node has changed its coordinator after `time`, even if all agree by now."""
         if self._last_change is None or self._last_change[1].step.time <= time:
             return None
         previous, belief = self._last_change
@@ -87,6 +91,7 @@ class _ElectionJudge(Judge):
         return too_late("coordinator-changes", problem, previous.step, belief.step)
 
     def _check_new_belief(self, belief: _Belief) -> None:
+        """Fail the run if the exercise forbids this report, which differs from the node's previous one."""
         raise NotImplementedError
 
 
@@ -98,10 +103,12 @@ class BullyJudge(_ElectionJudge):
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
         """Return the nodes that crash for good, in order: usually the highest ones. At least one node survives."""
+        # Two times in three from the highest node down, and otherwise in a random order.
         candidates = random.choice((nodes[::-1], nodes[::-1], random.sample(nodes, len(nodes))))
         return list(candidates[: random.randint(1, len(nodes) - 1)])
 
     def can_do_without(self, nodes: set[int]) -> bool:
+        """Whether the goal must be reached although these nodes stay down. One node that is up is enough."""
         return len(nodes) < self.schedule.node_count
 
     def unmet_goal(self) -> Failure | None:
@@ -171,6 +178,7 @@ class MajorityJudge(_ElectionJudge):
             )
             violation("epoch-went-back", sentence, previous.step, step)
         self._newest_beliefs[step.node] = belief
+        # The first report about this epoch is a node that names itself, so it claims to have won just now.
         if first_belief is belief and belief.coordinator == step.node:
             self._check_majority(belief)
 

@@ -95,6 +95,7 @@ class FaultInjector:
         self._on_stopped = on_stopped
         self._record_event = record_event
         self._states: dict[str, RunState] = {}
+        """The state of each role, by name. A role without an entry counts as running."""
         self._role_faults: dict[str, dict[str, AnyRoleFault]] = {}
         """The active faults, by the name of the role and the code of the fault."""
         self._injected_at: dict[tuple[str, str], float] = {}
@@ -132,7 +133,8 @@ class FaultInjector:
         return self.reply_about([name for name in names if self.state(name) == "running"])
 
     def reply_about(self, names: Collection[str]) -> dict[str, Any]:
-        """Return the reply to a request that affects these roles."""
+        """Return the reply to a request that affects these roles. `unconfirmed` has the mark that each lagging one must
+        still reach."""
         unconfirmed = {name: self._awaited_marks[name] for name in self._lagging() if name in names}
         return {"done": False, "unconfirmed": unconfirmed} if unconfirmed else {"done": True}
 
@@ -173,6 +175,7 @@ class FaultInjector:
         }
 
     def _wait_for_roles(self, awaited_names: Collection[str] = ()) -> None:
+        """Call `_wait_for` with all running roles."""
         self._wait_for([name for name in self._roles if self.state(name) == "running"], awaited_names)
 
     def _wait_for(self, names: list[str], awaited_names: Collection[str]) -> None:
@@ -205,6 +208,7 @@ class FaultInjector:
         - `crashed`: none of these.
         """
         former_state = self.state(name)
+        # "life" means that the fault is about the role itself, and not about its disk, clock or messages.
         is_stopped_by_fault = any(fault.affects == "life" for fault in self._faults_of(name))
         self._set_state(name, "killed" if former_state == "killed" or is_stopped_by_fault else "down")
         if former_state == "killed":
@@ -244,7 +248,9 @@ class FaultInjector:
         faults = self._role_faults.setdefault(fault.name, {})
         code = fault.code()
         self._injected_at[fault.name, code] = time.monotonic()
+        # A new fault replaces the active one with its code, except that jumps of a clock add up.
         combined_fault = fault.added_to(faults[code]) if code in faults else fault
+        # The request only ends the fault, as `/drift s1 0ppm` does.
         if combined_fault.is_undo:
             faults.pop(code, None)
         else:
@@ -297,7 +303,7 @@ class FaultInjector:
         self._states[name] = "paused"
 
     def resume(self, name: str) -> None:
-        """Resume a role, and apply the active faults to it."""
+        """Resume a role, and send it the link faults, which may have changed during its pause."""
         self._roles[name].resume()
         self._roles[name].send_command(role_commands.encode_command(self._link_faults_command()))
         self._states[name] = "running"
@@ -427,5 +433,6 @@ class FaultInjector:
 
 
 def _key_of(fault: AnyLinkFault) -> tuple[str, str, str, str]:
-    """Return the key of a fault; a new fault replaces the active one with the same key."""
+    """Return the key of a fault; a new fault replaces the active one with the same key. `code()` is the sort of
+    fault, and `kind` that of the messages that it affects, or empty for all."""
     return fault.source, fault.target, fault.code(), fault.kind

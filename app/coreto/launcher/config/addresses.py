@@ -25,6 +25,7 @@ from coreto.texts import _
 from coreto.wire.dialect import Format
 
 Transport = Literal["inproc", "tcp", "both"]
+"""How the roles can be reached: only from threads of this process, only over TCP, or in both ways."""
 
 BROKER, FOREIGN_BACKEND, XSUB, XPUB, REFERENCE_OTHER, REFERENCE, BACKEND, JOURNAL = range(8)
 """Offsets from the base port. With the default base port, they give these ports:
@@ -42,8 +43,8 @@ If the cluster has a key, servers reach the reference, the journal and each othe
 and requires the key (see `net.security`).
 """
 VIEWS: dict[Format, int] = {"text": 13, "json": 14, "msgpack": 15}
-"""Offsets of the views: ports 5568 and 5569. If port 5558 uses a dialect, the publications in Coreto's own format are
-on port 5570."""
+"""Offsets of the views, by the format in which each repeats the publications: text on port 5568, JSON on 5569. If port
+5558 uses a dialect, the publications in Coreto's own format (`msgpack`) are on port 5570."""
 PAGE = 25
 """Offset of the page: port 5580."""
 NATS, NATS_INNER = 30, 35
@@ -58,6 +59,7 @@ JOINED = range(FIRST_SERVER + SERVERS_MAX + 1, FIRST_SERVER + SERVERS_MAX + 11)
 SERVER_PORTS = range(FIRST_SERVER + 1, JOINED.stop)
 """Offsets at which a server usually listens."""
 BASE_PORT_MAX = 65535 - FIRST_SERVER - SERVERS_MAX
+"""The highest base port at which the last server of this computer still has a valid port."""
 
 
 class Addresses(msgspec.Struct, frozen=True):
@@ -76,7 +78,8 @@ class Addresses(msgspec.Struct, frozen=True):
     loses the address `host`."""
 
     def bind(self, name: str, *offsets: int) -> list[str]:
-        """Return the addresses to which the role `name` binds; `offsets` count from the base port."""
+        """Return the addresses to which the role `name` binds; one for `inproc`, and TCP ports at these
+        `offsets` from the base port, as far as `transport` allows each."""
         addresses = []
         if self.transport != "tcp":
             addresses.append(f"inproc://{name}")
@@ -122,6 +125,7 @@ class Addresses(msgspec.Struct, frozen=True):
     def room_address(self) -> RoomAddress:
         """Return the object that finds the next `advertised_host` when this computer's addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
+            # The ports are bound to this one address, so this computer's other networks are no fallback.
             return RoomAddress(self.host, allows_fallback=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")
 
@@ -165,7 +169,8 @@ def free_base_port(host: str) -> int:
 
 
 def next_base_port(host: str, base: int) -> int:
-    """Return the first free base port from `base` upwards, or `base` if none is free."""
+    """Return the first of `base`, `base + BASE_PORT_STEP`, … at which all ports of a cluster are free, or `base` if
+    there is none."""
     for step in range(STEPS_MAX):
         candidate = base + step * BASE_PORT_STEP
         if all(is_free(host, candidate + offset) for offset in OFFSETS):
@@ -189,5 +194,6 @@ def claim(port: int, claims: ExitStack) -> bool:
     try:
         claims.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((LOOPBACK, port))
     except OSError as error:
+        # Any other error says nothing about a reservation, so it counts as success.
         return error.errno not in BUSY_ERRORS
     return True

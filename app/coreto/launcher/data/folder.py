@@ -87,6 +87,8 @@ SERVER_LOCK = "server.lock"
 SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
 """Like `servers.new` and `servers.old-`, in the folder of `coreto server`."""
 _MACHINE_SUFFIX = ".machine"
+# The names that Coreto creates directly in a data folder. A user's file may have such a name too, so `is_own_file`
+# decides whether Coreto has written a file.
 _OWN_NAMES = frozenset(
     {_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_LAB_FILES}
 )
@@ -156,10 +158,12 @@ class DataFolder:
         cluster uses it. Raise `FolderError` if the folder cannot be used."""
         try:
             make_folder(self.path)
+            # Without our lock file, no cluster has run here, and the folder may be somebody else's.
             if not is_own_file(self._lock.path):
                 self._refuse_other_files()
             has_lock = self._lock.take()
             if has_lock:
+                # `vacate` deletes a file of Coreto, and renames any other that has this name.
                 vacate(self.control)  # a killed cluster leaves it behind
                 self._make_private()
                 self._finish_replacing()
@@ -270,6 +274,7 @@ class DataFolder:
 
     def bootstrap_cluster(self, count: int) -> list[BootstrapRecord]:
         """Create `count` servers in a folder that has none, and return them."""
+        # An identity is a server's `BootstrapRecord`. Storing it is all that creates a server.
         identities = new_identities(count)
         staging = self.clear_staging()
         for identity in identities:
@@ -357,7 +362,8 @@ class DataFolder:
         delete_database(folder / (REFERENCE_FILE if folder == self.reference else FILE_NAME))
 
     def wipe(self, spared_copies: Collection[Path] = ()) -> None:
-        """Delete the data of all roles, their earlier copies, what the prompt has saved, and the files of a lab."""
+        """Delete the data of all roles, their earlier copies, what the prompt has saved, and the files of a lab.
+        `spared_copies`: folders of earlier copies to keep."""
         servers = self.path / SERVERS
         staging = self.path / _NEW
         if servers.exists():
@@ -396,6 +402,7 @@ def cluster_around(folder: Path) -> tuple[Path, str] | None:
     """If `folder` belongs to a server or to the reference of a cluster, return the data folder of the cluster and the
     name of the role. Otherwise return None."""
     for role_folder in (folder.resolve(), folder.absolute()):  # the folder of a server may be a link to another disk
+        # The data folder is one level above `reference`, and two above `servers/s1`.
         for cluster in map(DataFolder, role_folder.parents[:2]):
             if role_folder in (cluster.reference, cluster.server(role_folder.name)) and (cluster.path / _LOCK).exists():
                 return cluster.path, role_folder.name
@@ -464,7 +471,9 @@ class FolderLock:
         """Has the name of the machine that holds the lock. It is a separate file, because on Windows other programs
         cannot read the locked part of a file."""
         self._file: IO[bytes] | None = None
+        """The lock file, which stays open while we hold the lock."""
         self._is_signed = False
+        """Whether `sign` has written `_machine_file`, which `release` must then delete."""
 
     def take(self) -> bool:
         """Try to take the lock; return False if another program holds it. Raise `OSError` if the file cannot be
@@ -477,7 +486,7 @@ class FolderLock:
             for tries_left in reversed(range(TAKE_TRIES)):
                 if try_lock(file):
                     self._file = file
-                    stack.pop_all()
+                    stack.pop_all()  # keep the file open: closing it would release the lock
                     with suppress(OSError):
                         self._machine_file.unlink()  # a killed program leaves it behind
                     return True

@@ -142,7 +142,8 @@ class JoinedServers(Worker):
         reserved_names: Collection[str],
         listener: ReportListener,
     ) -> None:
-        """`reserved_names`: names that a joined server cannot have."""
+        """`owner`: the secret by which programs of this user recognise each other; it is used only without a `key`.
+        `reserved_names`: names that a joined server cannot have."""
         super().__init__("journal", context)
         self._addresses = addresses
         self._key = key
@@ -150,6 +151,7 @@ class JoinedServers(Worker):
         self._reserved_names = reserved_names
         self._listener = listener
         self._contacts: dict[str, _ReportingServer] = {}
+        """The joined servers that have not left, by name."""
         self._last_report_numbers: OrderedDict[str, int] = OrderedDict()
         """The number of the latest report, by incarnation. It is kept after a server has left, because the server may
         come back and repeat a report whose confirmation was lost."""
@@ -157,6 +159,7 @@ class JoinedServers(Worker):
         """The port for programs without the key, or None if the cluster has no key."""
         self._rate_limit: RateLimit[None] = RateLimit(REQUESTS_RATE)
         self._requests: deque[tuple[Socket, Route, Events | InForce]] = deque(maxlen=REQUESTS_MAX)
+        """The requests that wait for their reply, each with the socket and the route on which to send it."""
         self._next_reply_at = 0.0
 
     def find(self, name: str) -> JoinedServerHandle | None:
@@ -166,6 +169,7 @@ class JoinedServers(Worker):
 
     def open(self) -> None:
         """Bind the port of the journal. If the cluster has a key, also bind a second port, which requires the key."""
+        # `_report_socket` is the port that accepts reports. "--base-port" is the flag that an error names.
         if self._key is None:
             inner = inner_socket(self._context, zmq.ROUTER, self._addresses, "--base-port", None, guard=self.guard)
             inner.router_handover = True  # a server reconnects, perhaps before its old connection is closed here
@@ -181,7 +185,7 @@ class JoinedServers(Worker):
     def turn(self, ready: set[Socket], now: float) -> None:
         """Receive reports, answer requests, and find out which servers have left."""
         for frames in self.receive(self._report_socket, DRAIN_MAX):
-            if len(frames) == 2:  # a request also has a delimiter
+            if len(frames) == 2:  # a report: routing id and payload. A request has an empty frame between them.
                 connection, payload = frames
                 self._on_report(connection, payload, now)
             else:
@@ -227,6 +231,7 @@ class JoinedServers(Worker):
                 contact.server.set_running(is_running=report.is_running)
                 self._listener.on_server_changed(report.name)
         send(self._report_socket, (connection, encode_command(ReportConfirmed(report.number, time.time()))))
+        # The server's program exits after this report.
         if report.ends:
             self._forget(report.name)
 
@@ -238,11 +243,14 @@ class JoinedServers(Worker):
         if report.name in self._reserved_names or len(self._contacts) >= JOINED_MAX:
             return None
         prefix = report.name.encode() + b"\n"
+        # Other threads use the handle, so its commands first go to this thread's `on_message`, which sends them.
         server = JoinedServerHandle(report.name, lambda command: self.send_command(prefix + command))
         self._contacts[report.name] = new_contact = _ReportingServer(server, report.incarnation, connection)
         return new_contact
 
     def _on_line(self, server: JoinedServerHandle, line: bytes) -> None:
+        """Handle one item of a report: an event, or the confirmation that the commands up to a `Mark` are carried
+        out."""
         match read_line(line):
             case Event(lane=lane) as event if lane == server.name:  # a server may report only its own events
                 self._listener.on_event(event)

@@ -66,6 +66,7 @@ def notice(event: Event) -> str:
         case DiskRoom():
             return _(_DISK_NOTICES[event.state], folder=event.folder, room=event.free // 1024**2)
         case StreamTrouble(name=name, reason=reason, fields=fields):
+            # `reason` is the key of a sentence, and `fields` are its values. It is empty when the problem is over.
             return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
         case _:
             return ""
@@ -76,7 +77,7 @@ def first_machine_notice(event: Event) -> str:
     machine" would be wrong, so these notices name the server instead."""
     if event.role != "server":
         return notice(event)
-    match event:
+    match event:  # `lane` is the name of the server that has recorded the event
         case ClockJumped(name=""):
             template = N_("The clock of the machine that runs {name} jumped by {time}.")
             return _(template, name=event.lane, time=write_span(event.seconds))
@@ -99,6 +100,7 @@ _SNAPSHOT_NOTICES = {
 
 
 def _tables_notice(event: SnapshotChanged | TablesDiscarded) -> str:
+    """Say that a server rebuilds its derived tables from its log, or gets a copy of another's (a snapshot)."""
     if isinstance(event, TablesDiscarded):
         reason = _(DISCARD_REASONS.get(event.reason, DISCARD_REASONS["damaged"]))
         return _("{name} rebuilds its tables from its log: {why}. No message is lost.", name=event.name, why=reason)
@@ -143,6 +145,7 @@ _DISK_NOTICES = {
 
 
 def _refused_server_notice(event: ClusterRefused) -> str:
+    """`event.name` is the role that has refused, and `event.sender` the server that was refused."""
     if event.older:
         return _(
             "{name} refused a server that runs an older version of Coreto: start all servers with the same version "
@@ -169,6 +172,8 @@ def _refused_server_notice(event: ClusterRefused) -> str:
 
 
 def _address_notice(event: AddressChanged) -> str:
+    """`event.host` is this machine's address now, or empty if it has none. `event.followed`: whether the cluster can be
+    reached there."""
     fields = {"former": event.former, "host": event.host}
     if not event.host:
         return _("This machine lost its address {former}: other machines cannot reach it at the moment.", **fields)
@@ -188,6 +193,7 @@ def _address_notice(event: AddressChanged) -> str:
 
 def _disagreeing_clocks_notice(event: ClockRound) -> str:
     names = [row.name for row in event.clocks if row.left_out == "disagrees"]
+    # `agreed`: a majority of the clocks showed about the same time. Without one, no clock can be blamed.
     if not event.agreed or not names:
         return ""
     return _(

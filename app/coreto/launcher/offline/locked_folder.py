@@ -34,6 +34,7 @@ class OfflineFolder:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        # `has_server`: a server's files are directly in this folder. `has_servers`: here or in a folder below.
         has_server = (path / FILE_NAME).exists() or (path / SERVER_LOCK).exists()
         has_servers = has_server or (path / SERVERS).exists() or any(path.glob(f"*/{FILE_NAME}"))
         self.is_reference = not has_servers and (path / REFERENCE_LOCK).exists()
@@ -42,6 +43,7 @@ class OfflineFolder:
         """Whether the folder belongs to a single role that was started on its own."""
         self.cluster = DataFolder(path)
         self._lock = FolderLock(path / (REFERENCE_LOCK if self.is_reference else SERVER_LOCK))
+        """Used only if `is_single`. A cluster's folder is locked through `cluster`."""
 
     def __enter__(self) -> Self:
         from coreto.launcher.jetstream.nats import end_orphans
@@ -54,6 +56,7 @@ class OfflineFolder:
         if not self._take():
             self.cluster.release()
             raise servers_running_error(self.path, self._lock.held_elsewhere() or self.cluster.in_use_elsewhere())
+        # A killed `coreto up` may have left its NATS servers running.
         end_orphans(self.cluster.stream)
         return self
 
@@ -129,11 +132,13 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
     servers: list[FileSummary] = []
     problems: dict[str, str] = {}
     recoverable_error: StoreError | None = None
+    """The latest error that is no damage of a file, so that its server may be intact."""
     remedy = Sentence("server_left_out")
     for folder in offline.server_folders():
         try:
             summary = summarize_file(folder)
             if summary is not None:
+                # A server from before `coreto erase` counts as damaged.
                 offline.cluster.refuse_retired(summary.bootstrap_record)
         except StoreError as error:
             problems[folder.name] = error.advising(remedy)
@@ -179,7 +184,11 @@ def refuse_blank_lab(contents: FolderContents) -> None:
 
 
 def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, str], *, single: bool) -> None:
-    """Raise `FolderError` if the usable servers are not a majority."""
+    """Raise `FolderError` if the usable servers are not a majority of the voters that the best log names.
+
+    `servers` and `problems` come from `survey_servers`. With `single`, the folder is that of one server, and it is
+    enough that this one is usable.
+    """
     if not servers:
         raise no_usable_server_error(data, problems)
     config = servers[0].config

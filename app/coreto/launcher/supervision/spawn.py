@@ -54,6 +54,7 @@ class ChildProcess:
         """`before` is a command that starts the child, such as `unshare`. `errors` receives its standard error.
         `inherited` are file descriptors that it may use. `is_apart`: whether to detach the child from the terminal's
         signals. Pass False for a child that does not watch its input, so that Ctrl-C or a closed terminal ends it."""
+        # Raise `MovedError` if the program has been moved since it started.
         require_unmoved()
         command, environment = _without_redirector(program())
         self._process = subprocess.Popen(
@@ -114,6 +115,7 @@ class ChildProcess:
         suspend(self._process)
 
     def stands_still(self) -> bool:
+        """Whether the child is suspended or has ended. Unlike `is_suspended`, True where the system cannot tell."""
         return stands_still(self._process)
 
     def is_suspended(self) -> bool:
@@ -121,6 +123,7 @@ class ChildProcess:
         if sys.platform == "win32" or not hasattr(os, "waitid"):
             return False
         try:
+            # Ask without waiting (WNOHANG), and leave the answer for the next call (WNOWAIT).
             return os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
         except ChildProcessError:  # it has ended
             return False
@@ -145,13 +148,16 @@ class ChildProcess:
 
     @property
     def has_failed(self) -> bool:
+        """Whether the child is known to have ended with an error or by a signal."""
         return bool(self._process.returncode)
 
     def how_ended(self) -> str:
-        """Return the name of the signal that killed the child, or its exit status."""
+        """Return the name of the signal that killed the child, or its exit status. For the status 0, say that somebody
+        stopped it."""
         status = self._process.returncode
         if status == 0:
             return _("somebody stopped it")
+        # `Popen` reports death by a signal as the negative number of that signal.
         if status is not None and status < 0:
             with contextlib.suppress(ValueError):
                 return signal.Signals(-status).name
@@ -227,6 +233,7 @@ def _without_redirector(command: list[str]) -> tuple[list[str], dict[str, str] |
     is_redirected = sys.platform == "win32" and not getattr(sys, "frozen", False) and base != sys.executable
     if not is_redirected:
         return command, None
+    # This variable tells the real interpreter which virtual environment it belongs to.
     return [base, *command[1:]], {**os.environ, "__PYVENV_LAUNCHER__": sys.executable}
 
 
