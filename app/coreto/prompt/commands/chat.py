@@ -1,4 +1,8 @@
-"""The commands for chatting."""
+"""The commands for chatting.
+
+`@command` takes the usage, the line of help and one or two examples; `also` lists other words for the command. The
+function gets the arguments of the usage in order. A `place` is a conversation: a channel, or `@ana`.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +40,10 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
     reply = log_in(session, user)
     session.name_dialogue.name_request = None
     user = str(reply.get("user") or user)
+    # A person who logs in under another name first leaves the conversations of the previous one.
     if session.opens_conversations and session.user not in ("", user):
         session.forget_user()
+    # Receive the direct messages that follow number `seq`.
     session.set_user(user, after=reply.get("seq"))
     # For a person, restore the conversations, unless this login only repeats the current one.
     if session.opens_conversations and not (session.open_conversation and session.read_sync.is_on):
@@ -213,6 +219,8 @@ def _send(
     session.active_users.record_message(session.user, chat_message.time)
     session.shown_messages.append(chat_message)
     is_subscribed = session.follows(topic, direct=direct)
+    # If it will, the message is shown when it comes through the subscription. `interactive`: this prompt shows messages
+    # as they arrive.
     will_arrive = is_subscribed and session.interactive and seq is not None
     session.own_messages.end(topic, seq if is_subscribed else None, chat_message, follows=will_arrive)
     return Sent(_sent_confirmation(topic, seq, direct=direct), chat_message, seq, will_arrive)
@@ -245,6 +253,8 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
         if error.rule != "channel_unknown" or not session.user or place not in session.chat.users():
             raise
         return _history(session, f"@{place}", count)  # the name is a user's, typed without @
+    # `scanned` has all messages that were read, and `visible` those whose authors the user does not ignore. `explain`
+    # adds a warning if the scan stopped at its limit.
     if not scan.scanned:
         return Done(_empty_history_text(place))
     if not scan.visible:
@@ -263,7 +273,9 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
 )
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
-    conversations: list[str] = []  # all channels, and the user's direct messages
+    conversations: list[str] = []  # where to search; if empty, in all channels and the user's direct messages
+    # `coreto exec` searches everywhere. A prompt searches the joined and the unread conversations, and further direct
+    # chats up to the limit.
     if not session.is_one_command:
         session.require_conversation()
         unread_conversations = [unread.place for unread in session.unread_counts.unread()]

@@ -3,7 +3,9 @@
 The fault commands are not written out. Each class in `ROLE_FAULTS` and `LINK_FAULTS` has its command's name, help and
 parser. The loops at the end of this file register a command for each class.
 
-The *path* is the ordered list of all lessons, scenarios and other things to learn from (`teaching.learning_path`).
+The *path* is the ordered list of all lessons, scenarios and other things to learn from (`teaching.learning_path`). A
+lesson opens in the browser, and a scenario runs at this prompt. Despite their names, `lessons()` and `session.lesson`
+here hold scenarios, and the argument `lesson` may name any step of the path.
 """
 
 from __future__ import annotations
@@ -56,6 +58,7 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
     if lesson.lower() in FIRST_STEPS:
         return tour(session)
     if lesson.lower() in ALL_WORDS:
+        # A terminal shows `brief`, the short form of a table, if there is one.
         return msgspec.structs.replace(_learning_path_table(), brief=None)
     if lesson:
         kinds = {step.name: step.kind for step in steps(language())}
@@ -71,6 +74,7 @@ def _learn(session: ChatSession, lesson: str = "") -> Rows | Done:
         session.lesson = ScenarioPlayer(lesson)
     elif session.lesson is None:
         return _learning_path_table()
+    # Each /learn shows the next part of the scenario, and queues its commands. None means that it is over.
     part = session.lesson.next_part(session.check_cluster())
     if part is None:
         messages = session.lesson.write_page(session.need_journal())
@@ -93,6 +97,7 @@ def _learning_path_table() -> Rows:
         Column("title", _("title")),  # last, because only the last column wraps in a narrow terminal
     )
     first_steps_row = (0, FIRST_STEPS[0], "", _("What to try first, and what to watch"))
+    # `[1:]` leaves out the tour, for which `first_steps_row` stands.
     ordered_steps = sorted(steps(language())[1:], key=lambda step: step.kind != "lesson")
     rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in ordered_steps]
     lesson_count = sum(step.kind == "lesson" for step in ordered_steps)
@@ -123,6 +128,7 @@ def request_of(name: str, arguments: Mapping[str, str]) -> ControlRequest | None
 def _register_fault(
     fault: type[Fault], handler: Handler, parse_request: Callable[..., ControlRequest], *arguments: Argument
 ) -> None:
+    """Register a command. `handler` executes it; `parse_request` only builds its request, for `request_of`."""
     name = fault.command()
     aliases = tuple(fault.aliases.split())
     _REQUEST_PARSERS[name] = parse_request
@@ -143,12 +149,14 @@ def _page(session: ChatSession) -> Done:
 def _register_role_fault(fault: type[AnyRoleFault]) -> None:
     """Register the command of a fault. After the role it takes flags, an amount, or nothing, as its label shows."""
 
+    # A command has either `amount` or `options`, so `amount or options` is the text after the role.
     def read(role: str, amount: str = "", options: str = "") -> AnyRoleFault:
         return fault.read(role, amount or options)
 
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
         if options == BLANK_FLAG and (role in ALL or "," in role):
             raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
+        # A role that is really named `all` takes precedence. `names` joins several roles with commas.
         if role in ALL and role not in session.known_names.roles:
             names = _resolve_all(session, fault)
         else:
@@ -250,6 +258,7 @@ def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
     roles = session.need_control().in_force().roles
     if fault in (Restart, Resume):
         states = ("paused",) if fault is Resume else ("paused", "killed", "down")
+        # `requested_state` is set while a role has not yet confirmed its pause or its end.
         names = [role.name for role in roles if (role.requested_state or role.state) in states]
     else:
         servers = session.check_cluster().servers

@@ -6,6 +6,10 @@ A line may be the answer to a question that the previous line caused. So `execut
 2. Yes or no to a command that has asked for a confirmation (`session.pending_command`). Yes executes that command.
 3. The answer to the banner, such as a name's code (`names.protection`).
 4. A command, or a message for the open conversation. A message is parsed as the command whose name is empty.
+
+A *reading* is one way to split a line at the end of a name without quotes: `/message Bia Souza oi` may be for Bia or
+for Bia Souza. `session.can_ask` says that a person answers questions. `session.is_watched` says that the prompt is in a
+terminal and checks the cluster regularly, so that `session.cluster` is recent.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ def execute(session: ChatSession, line: str) -> Result:
     if pending_command and answer in YES:
         line = pending_command
     else:
+        # No yes, so a direct message that was held back with a warning must not be sent without another.
         session.name_dialogue.message_to_confirm = None
         if pending_command and answer in NO:
             session.name_dialogue.command_to_confirm = ""
@@ -167,6 +172,7 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
             raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
         if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
+            # Show the cause that the regular check has found. The code `unknown` means that the outcome is open.
             message = session.cluster.problem.removesuffix(".") + "."
             if error.code == "unknown" and name not in READ_ONLY_COMMANDS:
                 message += " " + _("The command may still be carried out.")
@@ -235,6 +241,7 @@ def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
             return command
     if session.user or not session.asks_name:
         return parsed
+    # Turn None, which stands for a script, into an empty string: the login then opens the latest conversation.
     session.start_channel = session.start_channel or ""
     return parse(login_line(text))
 
@@ -243,6 +250,7 @@ def _explain_refusal(error: RefusedError, session: ChatSession, arguments: dict[
     """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
     if error.code == "role_unknown" and session.check_cluster().is_absent(error.name):
         return RefusedError(absent_voter_text(session, session.cluster.state, error.name), error.code, error.rule)
+    # Find the name that was refused: the one in the error, or else the one in the command.
     conversation = arguments.get("channel") or arguments.get("place") or session.open_conversation
     typed_name = error.name or arguments.get("user") or arguments.get("server") or conversation.removeprefix("@")
     name = session.user if error.rule == "sender_unknown" else typed_name

@@ -1,4 +1,9 @@
-"""Parses a line into a command and its arguments."""
+"""Parses a line into a command and its arguments, and says in which queue the line waits to be executed.
+
+A line without a slash is parsed as the command `PLAIN_TEXT`. The `kind` of an argument, such as "user" or "place" (a
+channel, or `@ana`), decides how its value is checked and cleaned. In the functions, `rest` is the part of the line that
+has not been read yet.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +25,12 @@ from coreto.wire.names import clean_channel, clean_name, clean_text, printable
 from coreto.wire.refusal import RefusalError
 
 _WORD = re.compile(r'(@?)["“”„]([^"“”„]*)["“”](?=\s|$)|(\S+)')
-"""A word, or a name with spaces in double quotes of any shape; @ may come before the quotes."""
+"""A word, or a name with spaces in double quotes of any shape; @ may come before the quotes. The groups are
+the @, the quoted name, and the plain word."""
 
 
 _CLEAR_COMMANDS = ("clear", "cls", "limpar", "limpa")
+"""Words that are no commands here; their error says how to clear the screen."""
 QUOTED_INPUT_MAX = 40
 """Maximum letters of the wrong input that an error repeats."""
 
@@ -37,7 +44,8 @@ _QUEUES: dict[str, Lane] = {
     "bots": "cluster",
     "quit": "leave",
 }
-"""The queues of some commands. For all other commands, the group decides."""
+"""The queues of some commands. For all other commands, `PromptCommand.group` decides, and a group that is not
+listed below gets `here`."""
 _QUEUES_OF_GROUPS: dict[str, Lane] = {"chat": "chat", "more": "chat", "teach": "chat", "cluster": "cluster"}
 _URGENT_COMMANDS = ("heal", "restart", "resume", "slow-disk", "help")
 """The commands that may end the fault for which an earlier line is waiting, and /help."""
@@ -92,6 +100,8 @@ def _command_of(line: str) -> PromptCommand | None:
 
 
 def parse(line: str) -> Parsed:
+    """Raise `ChatError` if the command is unknown, or its arguments do not fit. `//text` is the message `/text`."""
+    # A Windows console splits some emoji in two. `bare` strips spaces and invisible characters from both ends.
     line = join_surrogates(line)
     line = bare(line) if is_command(line) else line.strip()
     if not is_command(line):
@@ -137,6 +147,7 @@ def arguments_in(command: PromptCommand, rest: str, *, skipped: int = 0) -> dict
     for argument, next_argument in zip_longest(command.arguments[skipped:], command.arguments[skipped + 1 :]):
         if next_argument is not None and _is_left_out(argument, next_argument, rest):
             continue
+        # `argument.rest`: this argument takes all that is left, including spaces.
         if argument.rest or (next_argument is None and _is_whole_name(argument, rest)):
             value, rest = rest, ""
         else:

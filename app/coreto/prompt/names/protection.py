@@ -2,6 +2,10 @@
 
 A prompt with `session.control` runs on the teacher's machine. Its window may be on a projector, so it asks before it
 shows a code.
+
+`session.name_dialogue` holds the open question. `session.chat.codes` has the codes that go with this prompt's requests,
+and `session.memory` keeps them on disk for later runs. A user who has lost a code can *claim* the name with a new one.
+The teacher may then only *admit* that user, who can write under the name, but not read its earlier private messages.
 """
 
 from __future__ import annotations
@@ -41,8 +45,10 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
     is_offering = dialogue.is_offering
     postponed_command = dialogue.postponed_command
     dialogue.close()
+    # A yes repeats the line that asked for it (see `_projector_warning`). Any other line drops that question.
     if answer != dialogue.command_to_confirm:
         dialogue.command_to_confirm = ""
+    # The banner has offered to protect the name. An empty line means yes, and any other text skips the offer.
     if is_offering and comparable(answer) in ("", *YES, *NO):
         return _answer_offer(session, is_accepted=comparable(answer) not in NO, postponed_command=postponed_command)
     if is_offering:
@@ -50,6 +56,7 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
         if postponed_command and postponed_command.strip() != answer:
             notice = _("{command} was not carried out. You can type it again.", command=postponed_command)
             session.notices.add(notice)
+    # Enter alone leaves the question for a code, or hides a code that the banner shows.
     if banner and not answer:
         if awaits_code_of:
             return Done(_("You can choose another name with /login."))
@@ -150,6 +157,7 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
 
 
 def _save_code(session: ChatSession, user: str, code: str) -> None:
+    """Remember a code, so that it is never sent as a message, and keep it on disk. An empty one forgets it there."""
     session.name_dialogue.codes.add(code)
     if session.memory is not None:
         session.memory.keep_code(user, code, _cluster_id(session))
@@ -222,6 +230,7 @@ def protect(session: ChatSession) -> Done:
             raise
         return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
     _save_code(session, user, code)
+    # The user has typed /protect to see the code, or is a script, which has no banner.
     if was_protected or not session.name_dialogue.is_with_person:
         result = _projector_warning(session, "/protect") or _show_code(session, user, code)
         return _ask_to_confirm(session, user, code) if user in chat.admitted_names() else result
@@ -284,6 +293,7 @@ def _put_in_banner(session: ChatSession, sentence_with_code: str) -> None:
 def _projector_warning(session: ChatSession, line: str) -> Done | None:
     """In the teacher's window, return a question before `line` shows a code. Return None if the code may be shown."""
     dialogue = session.name_dialogue
+    # `command_to_confirm` equals `line` when a yes executes that line for the second time.
     if session.control is None or not session.can_ask or dialogue.command_to_confirm == line:
         dialogue.command_to_confirm = ""
         return None
@@ -299,7 +309,7 @@ def _show_code(session: ChatSession, user: str, code: str) -> Done:
 
 
 def send_with_warning(session: ChatSession, user: str, text: str) -> Mapping[str, Any]:
-    """Send a direct message. If the name `user` may have changed hands, raise `RefusedError`, and let a yes send it."""
+    """Send a direct message. If the name `user` may have changed hands, raise `ChatError`, and let a yes send it."""
     dialogue = session.name_dialogue
     sender = session.require_user()
     is_confirmed = dialogue.message_to_confirm == DirectMessage(user, text)
