@@ -248,6 +248,14 @@ def test_flood_blames_the_send_and_not_a_timer_that_each_message_sets_anew():
     assert (failure.rule, solution.lines[failure.line - 1].strip()) == ("flood", echo)
 
 
+def test_flood_does_not_blame_a_helper_through_which_all_messages_pass():
+    helper = "def broadcast(self):\n        for peer in self.peers: self.send(peer, {})"
+    source = source_with({"in_class": helper, "on_start": "self.broadcast()", "on_message": "self.broadcast()"})
+    exercise = EXERCISES["bully-election"]
+    failure = simulate(Solution(Path("solution.py"), source), exercise.judge(exercise.draw_schedule(1, 0))).failure
+    assert (failure.rule, failure.line) == ("flood", None)
+
+
 @pytest.mark.nightly("needs a long run; CI has floods that grow quickly")
 def test_traffic_that_grows_slowly_without_end_is_a_flood_and_blames_its_send():
     echo = "self.send(sender, message)"

@@ -2,6 +2,7 @@
 
 import pytest
 
+from coreto.core.consensus.joining import JOIN_RETRY_INTERVAL
 from coreto.core.consensus.membership import LEARNER_TIMEOUT, LEARNERS_MAX, NAME_GRACE
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
@@ -229,6 +230,14 @@ def test_follower_without_a_coordinator_does_not_answer_a_join_request():
     server.wait(DEFAULTS.suspect_min)
     server.hear(from_peer("x", Join(name="x", address="at x")))
     assert (server.said(JoinRedirect), server.said(JoinRefused)) == ([], [])
+
+
+def test_server_whose_voters_are_all_gone_connects_to_a_listed_server_and_asks_to_join():
+    server = Server("x", VOTERS, look_up=True)
+    server.node.on_list([{"replica": "r-n", "name": "n", "address": "at n"}], server.time.now)
+    server.turn(JOIN_RETRY_INTERVAL)
+    assert "n" in [to for to, _message in server.said(Join)]
+    assert ("r-n", "n", "at n") in connected(server), "without a connection, the request never arrives"
 
 
 def test_newcomer_whose_log_is_in_a_stream_is_refused(lead):

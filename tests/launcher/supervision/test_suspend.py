@@ -12,6 +12,10 @@ from msgspec.structs import replace
 
 from coreto.faults.roles import Pause
 from coreto.launcher.admin.control_client import ControlClient
+from coreto.launcher.supervision import spawn
+from coreto.launcher.supervision.child import Child
+from coreto.launcher.supervision.process_runner import ProcessRunner
+from coreto.launcher.supervision.runner import RoleReports
 from coreto.launcher.supervision.spawn import suspend
 from tests.support.running import plan, running
 
@@ -53,6 +57,18 @@ def test_pause_ends_when_somebody_else_continues_the_process():
         control.ask(Pause("s1,proxy"))
         os.kill(cluster.info()["processes"]["s1"], signal.SIGCONT)
         assert [role.name for role in control.in_force().roles if role.state == "paused"] == ["proxy"]
+
+
+def test_paused_role_ends_by_itself_when_it_is_stopped_and_is_not_killed(monkeypatch):
+    def ignore(*_arguments):
+        pass
+
+    monkeypatch.setattr(spawn, "_without_redirector", lambda _program: ([sys.executable], None))
+    runner = ProcessRunner(RoleReports(ignore, ignore, ignore, ignore))
+    role = runner.roles["s1"] = Child("s1", ["-c", WITH_THREADS], ignore, ignore, ignore)
+    role.pause()
+    runner.stop(["s1"])
+    assert role.cause() == "status 3"
 
 
 def test_child_that_is_ending_keeps_its_exit_status(child):

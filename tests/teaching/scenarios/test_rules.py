@@ -125,6 +125,13 @@ def test_reading_older_data_than_before_is_reported_as_a_violation():
     assert [finding.message for finding in INVARIANTS["read"](evidence)] == ["entry 11"]
 
 
+def test_subscriber_that_misses_only_the_last_message_is_reported():
+    evidence = sound()
+    listening(delivered=tuple(map(shown, range(1, COUNT))))(evidence)
+    (finding,) = INVARIANTS["heard"](evidence)
+    assert (finding.message, "'ana 5'" in finding.what) == ("k:5", True)
+
+
 def test_subscriber_that_could_not_catch_up_in_time_may_miss_messages():
     evidence = sound()
     listening(delivered=(shown(1),), complete=False)(evidence)

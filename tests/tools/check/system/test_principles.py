@@ -1,6 +1,7 @@
 """Effects count and not appearances, and what the check did is not charged to the group."""
 
 import re
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from coreto.tools.capture.meaning.replies import status_of
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.reports.formats import read_weights
-from coreto.tools.check.rules.system import catalogue
+from coreto.tools.check.rules.system import catalogue, election
 from coreto.tools.check.rules.system.rule import ok, wrong
 from coreto.tools.check.system.intervals import Interval, timer_seconds
 from tests.tools.check.system.measure import codec
@@ -363,3 +364,11 @@ def test_word_inside_another_word_says_nothing():
 def test_weights_of_the_course_cover_every_rule_with_the_points_of_the_marking_sheet():
     weights = read_weights("course")
     assert (set(weights), sum(weights.values())) == (set(catalogue.SYSTEM_RULES), pytest.approx(8.5))
+
+
+@pytest.mark.parametrize(("announcers", "result"), [("aabb", None), ("aba", "fragile")])
+def test_one_takeover_after_a_restart_is_not_taken_for_competing_coordinators(announcers, result):
+    claims = [SimpleNamespace(server=name, message=SimpleNamespace(author=name)) for name in announcers]
+    facts = SimpleNamespace(announcements_between=lambda _since, _until: claims)
+    conclusion = election._has_competing_coordinators(facts, 0.0, 1.0)
+    assert (conclusion and conclusion.result) == result

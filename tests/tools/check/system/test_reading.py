@@ -100,7 +100,11 @@ def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decision
     older = '# mine\nformat = 1\n[[decision]]\ngroup = "g1"\nrule = "P2"\nresult = "wrong"\n'
     (tmp_path / "decisions.toml").write_text(older, "utf-8")
     book = Gradebook(read_class(tmp_path), outputs)
-    book.correct("g1", guesses(book.groups[0].system)[-1].key, "announcement")
+    key = guesses(book.groups[0].system)[-1].key
+    book.correct("g1", key, "copy")
+    assert book.groups[0].results()["P29"] != "ok"
+    book.correct("g1", key, "announcement")
+    assert book.groups[0].results()["P29"] == "ok", "the second correction replaces the first"
     results = Gradebook(read_class(tmp_path), outputs).groups[0].results()
     assert (results["P2"], results["P29"]) == ("wrong", "ok")
     assert book.path.read_text("utf-8").startswith(older.replace("= 1", "= 2"))
