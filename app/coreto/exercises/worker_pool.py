@@ -154,7 +154,7 @@ class WorkerPool:
         A worker that died without a reply has not said which schedule it ran. The result then has no steps, and
         `seed_schedule` only serves to name the seed.
         """
-        # The whole search has used up its time or steps, so no single handler is to blame.
+        # The file gets no verdict, so there is no failed run to show.
         if stopped.failure.rule == TOO_SLOW:
             raise FailureError(stopped.failure)
         if stopped.schedule is not None:

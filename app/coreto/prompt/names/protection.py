@@ -48,7 +48,7 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
     # A yes repeats the line that asked for it (see `_projector_warning`). Any other line drops that question.
     if answer != dialogue.command_to_confirm:
         dialogue.command_to_confirm = ""
-    # The banner has offered to protect the name. An empty line means yes, and any other text skips the offer.
+    # The banner has offered to protect the name. An empty line means yes. A line that is no answer skips the offer.
     if is_offering and comparable(answer) in ("", *YES, *NO):
         return _answer_offer(session, is_accepted=comparable(answer) not in NO, postponed_command=postponed_command)
     if is_offering:
