@@ -98,7 +98,6 @@ class ClusterChecker:
         self._reply = {}
         # `allowance`: extra seconds for a slow network.
         proxy_deadline = time.monotonic() + PROXY_SECONDS + self._directory.round_trips.allowance
-        # Trusted: we have probed it before, it answered the previous check, and the subscriber is connected now.
         is_proxy_trusted = self._probed_at > -math.inf and check.had_proxy and has_proxy() is True
         awaited_probe = self._probe_proxy(proxy, is_trusted=is_proxy_trusted) if proxy.startswith("tcp:") else None
         if awaited_probe is not None:
@@ -124,7 +123,6 @@ class ClusterChecker:
                 # Keep a socket only if no late reply can arrive on it, and this check has used it.
                 if self._unanswered[question] or question not in asked:
                     self._close(question)
-        # A server has sent a list of servers, and it differs from the one that we have.
         if check.server_list not in (None, self._directory.latest):
             assert check.server_list is not None
             self._directory.learn(check.server_list, broker)

@@ -149,7 +149,7 @@ class Adversary:
         now = self._scheduler.now
         if self._strike_count < len(self._strikes):
             patience = min(max(2 * self._world.longest_timer, PATIENCE_MIN), PATIENCE_MAX)
-            # No handler gives the cue `GOAL`. It means that the nodes have done what the exercise asks for.
+            # No handler gives the cue `GOAL`: the nodes meet the judge's goal.
             if self._strikes[self._strike_count].cue is Cue.GOAL:
                 self._wait_for_goal()
             elif now >= self._last_strike_time + patience:
@@ -350,7 +350,7 @@ class Adversary:
             self._open(move, downtime_min, downtime_max, restart)
 
     def _kill(self, node: int) -> None:
-        """Crash a node for good, unless the goal could then not be reached."""
+        """Crash a node for good, unless the judge would then not demand the goal."""
         judge = self._world.judge
         if node in judge.up_since and judge.can_do_without(self._killed_nodes | {node}):
             self._killed_nodes.add(node)

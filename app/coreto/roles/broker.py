@@ -68,8 +68,7 @@ class BrokerRole(Role):
         """
         super().__init__("broker", shared.context)
         self._shared = shared
-        # The clients' message format, or None if they speak Coreto's. Requests and replies are translated at the
-        # frontend.
+        # The clients' message format, or None if they speak Coreto's. It is translated at the frontend.
         self._dialect = shared.settings.dialect
         self._key = key
         self._owner = owner
@@ -141,7 +140,6 @@ class BrokerRole(Role):
         return min(deadline, self._external_servers.deadline(now)) if self._external_servers else deadline
 
     def on_command(self, command: AnyCommand) -> None:
-        """Begin to record every message, when the command `RecordMessages` asks for that."""
         if isinstance(command, RecordMessages) and self._traffic is None:
             self._recorder.detailed = True
             self._traffic = BrokerTraffic(self._run_name, self._recorder)

@@ -240,7 +240,7 @@ class ServerStore:
             self.tables.drop_staged()
         if write.rows or write.install:
             self.tables.stage(write.rows)
-        # `install` comes with the last rows. It is the snapshot's log index and state hash.
+        # `install` is the snapshot's log index and state hash.
         if write.install:
             self.tables.install_staged()
             self._meta.put("checkpoint", msgspec.msgpack.encode(write.install))

@@ -244,8 +244,7 @@ class Chat:
             rows = [row_for_muted_author(command, is_owner=self.owners.owned_at(command.target, command.number))]
         else:
             return refused("message_unknown", index)
-        # A refusal below leaves nothing half done: only decisions about names are refused there, and they have no rows
-        # here.
+        # A refusal below leaves nothing half done: only decisions about names are refused, and they have no rows.
         for row in rows:
             self.tables.put(row.table, row.key, row.value)
         try:

@@ -72,7 +72,7 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
             yield _row(_CLOSED, "", None)
         case "slow":  # `number` is the seconds; 0 turns slow mode off
             yield _row(_SLOW, "", command.number or None)
-        case "mute":  # `text` is the computer to mute too, if the command names one
+        case "mute":
             yield _row(_MUTED, user, command.text or machine_of(tables, user))
         case "unmute":
             yield _row(_MUTED, user, None)

@@ -112,7 +112,6 @@ class Owners:
         service = incoming.service
         if service not in USER_FIELDS:
             return  # this kind of request acts for no user
-        # `USER_FIELDS` says which field of each kind of request names the user who acts.
         user = getattr(incoming.request, USER_FIELDS[service])
         owner = self._owners.get(user)
         if owner is not None:

@@ -221,8 +221,8 @@ class Berkeley:
     def _record_time(
         self, round_: Round, poll: ClockPoll, time: float | None, resolution: float | None, now: float
     ) -> None:
-        """Record a server's time. Ask again if the reply was too slow and attempts are left; end the round after the
-        last."""
+        """Record a server's time. Ask again if no reply has been fast so far, and attempts are left. End the round
+        when all polls are done."""
         if poll.is_done:
             return
         if resolution is None or not 0.0 <= resolution < math.inf:

@@ -72,7 +72,7 @@ class ClusterBootstrap:
         self.config: Config | None = None
         """The voters of the new cluster, once the set is known."""
         self.rank = 0
-        """Our rank, from the reference; 0 until it is known."""
+        """Our rank, or 0 until it is known."""
         self.is_excluded = False
         """Whether the set is complete and does not contain us."""
         self.present = 0

@@ -161,8 +161,7 @@ class Candidacy:
         """Ask for the next entries, or send a probe while they may be on their way (R1)."""
         next_message = self._pending_entries.take_due(now)
         if next_message is not None:
-            # A FETCH asks for the entries `after` + 1 to `upto`. A probe has `upto` equal to `after`, so it asks for
-            # none.
+            # A FETCH asks for the entries `after` + 1 to `upto`. In a probe, `upto` equals `after`.
             upto = best.last.index if next_message is NextMessage.REQUEST else self._match_index
             self._outbox.send(best.sender, Fetch(epoch=self.epoch, after=self._match_index, upto=upto))
 

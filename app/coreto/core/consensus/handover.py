@@ -123,15 +123,12 @@ class HandoverSource:
 
     def start_if_allowed(self, successor: str, missing_entries: int, now: float) -> bool:
         """Start a handover if the rules allow it; return whether it started."""
-        # Refuse during another handover, in our first `min_tenure` seconds as coordinator, if this server has just
-        # failed to take over, or if its log is too far behind.
         is_newly_elected = now < self._elected_at + self._settings.min_tenure
         has_just_failed = now < self._refused_until.get(successor, 0.0)
         if self.successor or is_newly_elected or has_just_failed or missing_entries > LAG_MAX:
             return False
         self.successor = successor
         self._timeout_now_sent = False
-        # The successor gets as long as a voter waits for a higher rank in an election.
         self._deadline = now + self._settings.yield_time
         return True
 
@@ -218,7 +215,6 @@ class Handover:
             return
         failed_successor = self._source.cancel_if_overdue(now)
         if failed_successor:
-            # "in_vain" is the journal's code for a handover that was cancelled.
             self._reports.handover(failed_successor, epoch, "in_vain")
         if self.target.reset_delay_if_due(now):
             self._persist_delay()

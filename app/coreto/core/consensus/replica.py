@@ -182,7 +182,7 @@ class Replica:
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
         """Start a candidacy for a new epoch (P1)."""
-        # `max_epoch_counter` is the greatest counter in any message so far, even of an epoch that we never promised.
+        # `max_epoch_counter` comes from what other servers have told us, also of epochs that we never promised.
         counter = max(self._election.max_epoch_counter, self.promised.counter) + 1
         self.promise(Epoch(counter, self._me))
         self.coordinator = ""

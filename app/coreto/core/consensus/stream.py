@@ -234,13 +234,11 @@ class StreamReplica(Replica):
     def on_stream_message(self, stream_seq: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
         last committed entry."""
-        # We have read this message already.
         if stream_seq <= self.stream_seq:
             return
         if not batches:
             raise StreamError(stream_seq)
-        # The message is ours if our log has all its entries already: only a coordinator has entries before it reads
-        # them.
+        # The message is ours if our log has all its entries already: only their author has them before reading.
         is_our_message = True
         for batch in batches:
             if batch.first != self.commit_index + 1 or not is_intact(batch, self.log.chain_at(self.commit_index)):

@@ -636,7 +636,8 @@ class Node:
         self._join_elections(now)
 
     def _on_append(self, message: Append, now: float) -> None:
-        # An APPEND carries the state hash on which the servers agree. If ours contradicts it, we halt.
+        # An APPEND carries the state hash on which the servers agree. If ours contradicts it, we halt, or rebuild
+        # our tables if they come from an unverified snapshot.
         if self._divergence.verify(message.state_hash, is_disputed=message.is_disputed):
             self._follower.on_append(message, now)
             self.snapshot.begin_if_behind(now)

@@ -102,8 +102,8 @@ class RequestTable:
         """Accept a request, which must be answered within `time_limit` seconds.
 
         `origin` is where the reply goes. `key` is the broker's deduplication key, the same in all copies of a write;
-        None for a read, or for a write that came to a server's own port. The reply must reflect the log up to
-        `min_index`.
+        None for a read, or for a write that came to a server's own port. Unless its level is "local", a read must see
+        the log up to `min_index`.
         """
         self._last_number += 1
         min_index = max(min_index, incoming.min_index)

@@ -143,8 +143,7 @@ class SnapshotReceiver:
             return
         if replica.role is not Role.FOLLOWER or not replica.coordinator:
             return
-        # `commit_index` covers only entries that we have, while `coordinator_commit_index` above includes those to
-        # come.
+        # `commit_index` covers only entries that we have; `coordinator_commit_index` includes those to come.
         arrived_but_unapplied = replica.commit_index - self._chat.applied
         is_link_fast = self._is_local or arrived_but_unapplied >= self._behind_min
         if not is_link_fast:
@@ -156,8 +155,7 @@ class SnapshotReceiver:
             return
         self._enter(_Phase.DOWNLOADING)
         self._attempts += 1
-        # The pair is the transfer's id, which tells its messages from those of an earlier attempt or run of this
-        # server.
+        # The pair is the transfer's id, which tells its messages from those of an earlier attempt or run.
         self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
         self.write = SnapshotWrite(clear=True)  # delete any pages of an earlier attempt
         self._report("begun", index=replica.coordinator_commit_index)
@@ -193,8 +191,7 @@ class SnapshotReceiver:
         """Handle the sender's notice that it has sent the part that we await. Messages arrive in order, so that part is
         lost, and `pending_part` makes the request due again (N3)."""
         download = self._download_awaiting(message)
-        # `losses` counts how often we have reported this part lost. A notice with another count is about an earlier
-        # copy.
+        # `losses`: how often we have reported this part lost. A notice with another count is about an earlier copy.
         if download is not None and (message.number, message.losses) == (download.number, download.pending_part.losses):
             download.pending_part.on_probe_answered(now)
 

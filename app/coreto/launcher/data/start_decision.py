@@ -193,7 +193,7 @@ def decide_up(
     """Decide what `coreto up` does."""
     if contents.single is not None and not contents.usable:
         return _decide_up_on_single(contents, contents.single, flags)
-    # The only folder that cannot take over has nothing but unusable servers or a stream (see the table above).
+    # A folder with nothing but unusable servers or a stream cannot take over (see the table above).
     if flags.takes_over and (contents.usable or contents.has_lab_files or not _has_cluster_remains(contents)):
         return TakeOver()
     if not contents.usable:

@@ -86,8 +86,7 @@ class OtherMachines:
         if binding != self._journal_binding:
             self._close_journal()
             if binding is not None:
-                # The names of this machine's own roles, also of the `resting` servers, whose votes went to other
-                # machines.
+                # The names of this machine's own roles, also of `resting` servers, whose votes went elsewhere.
                 reserved_names = {*role_configs(cluster), *cluster.resting}
                 journal = JoinedServers(
                     self._context, [binding.address], cluster.key, cluster.owner, reserved_names, self

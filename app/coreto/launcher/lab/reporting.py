@@ -110,7 +110,7 @@ class Reporting(Worker):
         """The latest report. The first one has no events, because their times cannot be converted before a confirmation
         has brought the other computer's time."""
         self._is_confirmed = False
-        """Whether `coreto up` has confirmed `_report`. Only then may the next one leave."""
+        """Whether `coreto up` has confirmed `_report`. The next one waits for that, except at `close`."""
         self._sent_at = float("-inf")
         self._confirmed_at = self._last_turn_at = time.monotonic()
         self._clock = RemoteClock()

@@ -66,7 +66,7 @@ class OutputQueue:
         self._queued_bytes = 0
         self._skipped_lines = 0
         self._error: OSError | None = None
-        """The error of the latest write, or None if that has succeeded."""
+        """The error of the latest write, or None if that has succeeded or went to a terminal."""
         self._has_reported_error = False
         self._has_thread = False
         self._changed = threading.Condition()

@@ -36,7 +36,7 @@ class Notices:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._history: deque[ClusterNotice] = deque(maxlen=KEPT_MAX)
-        """All notices, also those that were not shown, for /log."""
+        """The latest notices, also those that were not shown, for /log."""
         self._unshown: deque[str] = deque(maxlen=KEPT_MAX)
         """The notices that wait to be shown; `take_news` returns them."""
         self._problem = ""

@@ -173,7 +173,6 @@ def _group_help(group: str) -> Rows:
         if definition.group == group
     )
     title = _("Commands: {group}. To see how to type one: /help COMMAND", group=_(GROUPS[group]))
-    # The table is too large for a screen, so it carries a shorter form of itself in `brief`.
     return msgspec.structs.replace(table, brief=Rows(title, columns, brief_rows))
 
 

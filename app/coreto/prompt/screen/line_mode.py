@@ -228,7 +228,7 @@ class LineMode:
                 self._output_error = error
 
     def _show_news(self) -> None:
-        """The regular job while a person types. It also repeats a failed login, once the cluster has a coordinator."""
+        """The regular job while a person types. It also submits a postponed login, once the cluster can store it."""
         if login := self._session.take_postponed_login():
             self.submit(login)
         self._show_received(BURST_MESSAGES_MAX)

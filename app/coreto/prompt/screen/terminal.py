@@ -340,7 +340,6 @@ class TerminalPrompt:
             check_count += 1
             if self._paint():  # the notices of this check, and those of other threads
                 self._wake()
-            # A login that has failed is repeated once the cluster has a coordinator.
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
             # Redraw only after a change: drawing costs more than anything else that an idle prompt does.
