@@ -69,7 +69,11 @@ def run_bench(options: argparse.Namespace) -> int:
         raise CommandError(str(error)) from None
     finally:
         progress.end()
-    show_lines(_report_lines(figures, options))
+    lines = _report_lines(figures, options)
+    if options.json or options.csv:
+        write_lines(sys.stdout, lines)  # data is never wrapped
+    else:
+        show_lines(lines)
     return FAILED if any(figure.void for figure in figures) else DONE
 
 
