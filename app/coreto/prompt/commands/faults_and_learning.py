@@ -164,11 +164,12 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if options == BLANK_FLAG and fault is Restart:
             return _blank_disk(session, names)
         is_needless = fault is Resume and _are_running(session, names)
+        request = _parse_request(lambda: read(names, amount, options))  # a mistyped cure must not be counted
         if fault in (Restart, Resume):
             session.resume_counts.update(names.split(","))
         earlier_counts = session.resume_counts.copy()
-        request = _send_request(session, lambda: read(names, amount, options))
-        if fault is Pause and (session.resume_counts - earlier_counts).keys() >= set(names.split(",")):
+        _send_request(session, lambda: request)
+        if fault is Pause and all(session.resume_counts[name] > earlier_counts[name] for name in names.split(",")):
             # While this /pause waited for its confirmation, a later /resume or /restart of all these roles overtook it
             # (see `execution_lanes`). The usual reply, that they are paused, would be wrong by now.
             return Done(_("The pause of {name} was ended by a later command.", name=names))
