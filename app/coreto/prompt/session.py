@@ -260,6 +260,8 @@ class ChatSession:
             self.chat.unfollow(self.user)
             self._leave_direct_chats()
         self.chat.follow(user, direct=True, after=after)
+        if user != self.user:
+            self.unconfirmed_text = ""  # or `/why last` would quote it to the next user
         self.user = user
         self.own_names.add(user)
         self.remember(users=[user])
