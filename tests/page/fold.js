@@ -41,6 +41,7 @@ export default function shownAfter(frames) {
     health: health(page.state).level,
     faults: faultsInForce(page.state).map(({ fault }) => fault),
     lasting: history.spans.faults.filter(({ until }) => until === null).map(({ key }) => key),
+    refusal: history.refusalAt(history.last),
     firstEntry: { verdict, count, isLeast },
     headline: Object.fromEntries(LANGUAGES.map(headline)),
     elected: moments.map((moment) => storyAt(history, moment)?.winner).filter(Boolean),

@@ -261,6 +261,18 @@ def test_election_after_a_lost_majority_begins_when_the_coordinator_steps_down()
     assert folded([*events, *reign("s2", 2, 26.0)])["story"]["events"][0] == ["role_changed", 20.0]
 
 
+@pytest.mark.parametrize(("meanwhile", "refusal"), [(["s1"], 10.0), (["s1", "s2", "s3"], 0)], ids=["same", "new"])
+def test_refusal_is_shown_only_in_its_own_outage(meanwhile, refusal):
+    (first,) = frames_of_journal(with_own_times(reign("s3", 1, 1.0)))
+
+    def checked(time, answering, refused=0.0):
+        check = measurement_of(assess(observed(answering, no_quorum=len(answering) == 1)), time)
+        return msgspec.structs.replace(first, number=int(time), time=time, told=[], measured=check, refused=refused)
+
+    frames = [first, checked(10.0, ["s1"], refused=10.0), checked(20.0, meanwhile), checked(30.0, ["s1"])]
+    assert fold(frames)["refusal"] == refusal
+
+
 def test_killed_nats_server_is_not_shown_as_a_server_of_the_chat():
     server = RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=1, reason="", time=1.0)
     killed = FaultChanged(role="cluster", lane="cluster", fault="kill", target="n1", time=2.0)

@@ -112,8 +112,8 @@ function Bubble({ standing }) {
 /** In place of the latest message, while no message is stored. @param {{ since: number }} props when that one was written */
 function Refusal({ since }) {
   const words = logTexts().overview;
-  const time = app.player.history.refusals.findLast((refused) => refused > since && refused <= app.player.at);
-  return html`<p class="bubble refusal"><${Icon} name="bad" /><b>${time ? words.refusedAt(timeOfDay(time)) : words.refusing}</b></p>`;
+  const time = app.player.history.refusalAt(app.player.at);
+  return html`<p class="bubble refusal"><${Icon} name="bad" /><b>${time > since ? words.refusedAt(timeOfDay(time)) : words.refusing}</b></p>`;
 }
 
 /** @param {{ standing: Standing }} props */

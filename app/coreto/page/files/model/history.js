@@ -2,6 +2,7 @@
 //
 // A state is kept every few seconds; any other is computed from the last one before it.
 
+import { summaryOf } from "./health.js";
 import { known } from "./known.js";
 import { withCheck } from "./measured.js";
 import { Spans } from "./spans.js";
@@ -60,6 +61,8 @@ export class History {
     this.rounds = [];
     /** When a chat message was refused for lack of a majority. @type {number[]} */
     this.refusals = [];
+    /** When the chat worked again after a refusal. @type {number[]} */
+    this.recoveries = [];
     this.writes = new Writes();
     this.spans = new Spans();
     this.cursor = { place: -1, state: NOTHING };
@@ -95,11 +98,18 @@ export class History {
     this.rounds.push(...frame.told.map(({ event }) => event).filter(({ event }) => event === "clock_round"));
     this.deliveries.push(...(frame.deliveries ?? []));
     if (frame.refused) this.refusals = [...this.refusals, frame.refused].slice(-REFUSALS_MAX);
+    else if (this.refusalAt(Infinity) && ["stored", "slow"].includes(summaryOf(this.newest).writes)) this.recoveries = [...this.recoveries, frame.time].slice(-REFUSALS_MAX);
     for (const report of frame.reports ?? []) if (report.event === "log_changed") this.writes.add(report);
     for (const story of frame.stories ?? []) this.#addStory(story);
     if (this.deliveries.length > DELIVERIES_MAX) this.deliveries.splice(0, DELIVERIES_MAX / 10);
     if (this.frames.length > FRAMES_MAX) this.#forget(FRAMES_MAX / 10);
     return true;
+  }
+
+  /** The latest refusal up to a moment, or 0 if the chat has worked since. @param {number} moment */
+  refusalAt(moment) {
+    const [refused, recovered] = [this.refusals, this.recoveries].map((times) => times.findLast((time) => time <= moment) ?? 0);
+    return refused > recovered ? refused : 0;
   }
 
   /** A story replaces its own earlier version, and a story without a winner unless that began earlier: nothing else explains that time. @param {import("./types.js").Story} story */
