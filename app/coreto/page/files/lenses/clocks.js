@@ -5,7 +5,7 @@ import { html, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { canBreak } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
-import { unknownSentences, wearsRoof } from "../frame/roles.js";
+import { partOf, unknownSentences, wearsRoof } from "../frame/roles.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { NARROW_SECONDS, NOTABLE_SECONDS, commonError, roundAt, roundOf, strays, turnedAt, withLiars } from "../model/clocks.js";
 import { servers, unknownServers } from "../model/cluster.js";
@@ -25,7 +25,18 @@ const shownEvent = () => {
   return step ? history.rounds.find(({ time }) => time === step.time) : roundAt(history, at);
 };
 
-const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === null ? [] : [{ name: role.name, ahead: role.ahead, hasRoof: wearsRoof(role) }]));
+/** @param {import("../model/types.js").Role} role */
+const isStopped = ({ life }) => life === "down" || life === "paused";
+
+const areAllStopped = () => servers(page.state).length > 0 && servers(page.state).every(isStopped);
+
+/** "✕ down: s1, s2 · ‖ paused: s3", or "". */
+function stoppedServers() {
+  const stopped = servers(page.state).filter(isStopped);
+  return [...new Set(stopped.map(partOf))].map((part) => `${part}: ${stopped.filter((role) => partOf(role) === part).map(({ name }) => name).join(", ")}`).join(" · ");
+}
+
+const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === null || isStopped(role) ? [] : [{ name: role.name, ahead: role.ahead, hasRoof: wearsRoof(role) }]));
 
 /** @param {Clock} clock */
 const wasMoved = ({ correction }) => Math.abs(correction ?? 0) > NOTABLE_SECONDS;
@@ -33,6 +44,7 @@ const wasMoved = ({ correction }) => Math.abs(correction ?? 0) > NOTABLE_SECONDS
 /** @param {Round | undefined} round @param {number} phase @param {boolean} isSupposed whether the liar counts */
 function sentenceOf(round, phase, isSupposed) {
   const words = clockTexts();
+  if (phase === OVER && areAllStopped()) return words.noServer;
   const off = strays(dialsNow()).map(({ name }) => name);
   if (phase === OVER && off.length && round?.average !== null) return words.stray(off);
   const error = phase === OVER && !isSupposed ? commonError(dialsNow()) : 0;
@@ -61,7 +73,9 @@ function Picture({ real, round, phase }) {
   };
   if (!round || !real || phase === OVER) {
     const now = dialsNow().map((dial) => ({ ...dial, before: before(real, dial.name) }));
-    return html`<p class="soft dials-title">${words.dialsNow}</p><${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />
+    const stopped = stoppedServers();
+    return html`${stopped ? html`<p class="stopped-servers strong">${stopped}</p>` : html`<p class="soft dials-title">${words.dialsNow}</p>`}
+      ${!areAllStopped() && html`<${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />`}
       ${unknownSentences().map((text) => html`<p class="bad strong">? ${text}</p>`)}`;
   }
   const dials = round.clocks.flatMap((clock) => {
@@ -127,7 +141,7 @@ function ClocksLens() {
   const [wantsLiar, setWantsLiar] = useState(false);
   const event = shownEvent();
   const phase = currentStep()?.phase ?? OVER;
-  const real = event && roundOf(event);
+  const real = event && !(phase === OVER && areAllStopped()) ? roundOf(event) : undefined;
   const hasLiar = Boolean(real?.liars.length) && phase >= AVERAGE;
   const isSupposed = wantsLiar && hasLiar;
   const round = real && isSupposed ? withLiars(real) : real;
@@ -144,8 +158,8 @@ function ClocksLens() {
           ${phase === ADJUST && html`<p>${words.whyDifference}</p>`}
           ${phase >= STRIKE && phase !== ADJUST && round.tolerance > 0 && !isSupposed && html`<p class="tolerance">${words.agree(round.tolerance)}</p>`}</div>`}
         ${hasLiar && html`<${WhatIf} real=${real} isSupposed=${isSupposed} toggle=${() => setWantsLiar(!wantsLiar)} />`}
-        ${!round && turnedAt(app.player.history, app.player.at) > 0 && html`<p class="card average">${words.waiting}</p>`}
-        ${!hasLiar && canBreak() && html`<p class="card soft">${words.tryIt}</p>`}
+        ${!round && !areAllStopped() && turnedAt(app.player.history, app.player.at) > 0 && html`<p class="card average">${words.waiting}</p>`}
+        ${!hasLiar && !areAllStopped() && canBreak() && html`<p class="card soft">${words.tryIt}</p>`}
       </div>
     </div>`;
 }
