@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec
 
+from coreto.journal.traffic_events import CLIENTS
 from coreto.texts import N_, _
 from coreto.views.picture.event_selection import CATEGORIES
 from coreto.views.picture.model import Arrow, Cell, Dot, Picture, RoleSpan
@@ -152,7 +153,8 @@ def _heading(picture: Picture, grid: Grid) -> Iterator[Text]:
     yield Text(LEFT, 32, picture.title, "ink", size=LARGE, bold=True)
     yield Text(LEFT, 52, picture.subtitle, "faint")
     for lane, name in enumerate(picture.lanes):
-        short_name = shortened(name, (grid.lane_spacing - 14) / 1.1, NORMAL)
+        label = _("clients") if name == CLIENTS else name
+        short_name = shortened(label, (grid.lane_spacing - 14) / 1.1, NORMAL)
         yield Text(grid.x(lane), TOP - 8, short_name, "ink", "middle", bold=True, title=name)
     previous_time = ""
     for row, y in zip(picture.rows, grid.rows, strict=True):

@@ -59,7 +59,7 @@ const en = {
     announced: (/** @type {string} */ name) => `announced: ${name}`,
     down: (/** @type {string} */ name) => `${name} down`,
     /** @type {Record<string, string>} */
-    faults: { cut: "cut", pause: "pause", drop: "losses", delay: "delay", slow_disk: "slow disk", fill_disk: "full disk" },
+    faults: { cut: "cut", pause: "pause", drop: "losses", delay: "delay", duplicate: "duplicates", reorder: "reordering", skew: "wrong clock", drift: "drift", slow_disk: "slow disk", fill_disk: "full disk" },
   },
 };
 
@@ -119,7 +119,7 @@ const pt = {
     epoch: (number, name) => `época ${number} · ${name}`,
     announced: (name) => `anunciado: ${name}`,
     down: (name) => `${name} fora do ar`,
-    faults: { cut: "corte", pause: "pausa", drop: "perdas", delay: "atraso", slow_disk: "disco lento", fill_disk: "disco cheio" },
+    faults: { cut: "corte", pause: "pausa", drop: "perdas", delay: "atraso", duplicate: "duplicatas", reorder: "fora de ordem", skew: "relógio errado", drift: "deriva", slow_disk: "disco lento", fill_disk: "disco cheio" },
   },
 };
 
