@@ -4,7 +4,7 @@ import { html, useEffect, useMemo, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { addListener } from "../frame/registry.js";
 import { storyAt } from "../model/election.js";
-import { language } from "../texts/catalogue.js";
+import { language, timeOfDay } from "../texts/catalogue.js";
 import { networkTexts } from "../texts/network.js";
 import { About } from "./dots.js";
 
@@ -23,15 +23,26 @@ addListener((line) => (exported = line.drawings ?? exported));
 /** An exported page has only the pictures that could be drawn. @param {string} kind */
 export const hasDrawing = (kind) => !exported || kind in exported;
 
-/** The period to draw: the election that the moment belongs to (live: the latest one), or the time around the moment. @param {string} kind */
-function periodOf(kind) {
-  const { at, playing, live, history } = app.player;
-  const moment = playing ? at - (at % LIVE_SECONDS) : at;
-  if (kind === "plots") return [moment - PLOT_SECONDS, moment];
+/** The period of the election that the moment belongs to (live: the latest one), or null. */
+function electionPeriod() {
+  const { at, live, history } = app.player;
   const { times = [], winner = "" } = storyAt(history, at) ?? {};
   const end = times.findLast((time) => time < times[0] + 10) ?? 0;
-  const isStory = winner && (live || at <= end);
-  return isStory ? [times[0] - STORY_MARGIN, end + STORY_MARGIN] : [moment - AROUND_SECONDS, moment + AROUND_SECONDS];
+  return winner && (live || at <= end) ? [times[0] - STORY_MARGIN, end + STORY_MARGIN] : null;
+}
+
+/** Says that the lanes show an election, and not the present. */
+export function lanesCaption() {
+  const period = !exported && electionPeriod();
+  return period ? networkTexts().electionAt(timeOfDay(period[0] + STORY_MARGIN)) : "";
+}
+
+/** The period to draw: an election, or the time around the moment. @param {string} kind */
+function periodOf(kind) {
+  const { at, playing } = app.player;
+  const moment = playing ? at - (at % LIVE_SECONDS) : at;
+  if (kind === "plots") return [moment - PLOT_SECONDS, moment];
+  return electionPeriod() ?? [moment - AROUND_SECONDS, moment + AROUND_SECONDS];
 }
 
 /** The SVG document for the shown moment; null while the first one is on its way. @param {string} kind */

@@ -6,7 +6,7 @@ import { app, page, showTab } from "../frame/app.js";
 import { addTab } from "../frame/registry.js";
 import { servers } from "../model/cluster.js";
 import { networkTexts } from "../texts/network.js";
-import { Drawing, hasDrawing } from "./drawing.js";
+import { Drawing, hasDrawing, lanesCaption } from "./drawing.js";
 import { Links } from "./links.js";
 import { Stage, networkHeadline } from "./stage.js";
 
@@ -22,7 +22,8 @@ function Network() {
   if (!views.includes(page.networkView)) [page.networkView] = views;
   const view = page.networkView;
   const hasVerdict = page.state.source.hasParts && servers(page.state).some(({ part }) => part || page.isLive); // in the header
-  return html`<div class="headline ${hasVerdict ? "views" : ""}">${hasVerdict ? html`<h1 class="unseen">${words.tab}</h1>` : html`<h1 aria-live="polite">${unbroken(networkHeadline())}</h1>`}
+  const caption = view === "lanes" && lanesCaption();
+  return html`<div class="headline ${hasVerdict ? "views" : ""}">${hasVerdict ? html`<h1 class=${caption ? "" : "unseen"}>${caption || words.tab}</h1>` : html`<h1 aria-live="polite">${unbroken(networkHeadline())}</h1>`}
       <span class="either" role="group" aria-label=${words.viewsLabel}>
         ${views.map((name) => html`<button aria-pressed=${name === view} onClick=${() => showTab(name)}>${words.views[name]}</button>`)}</span></div>
     ${view === "stage" ? html`<${Stage} />` : view === "links" ? html`<${Links} />` : html`<${Drawing} key=${view} />`}`;
