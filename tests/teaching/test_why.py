@@ -167,7 +167,7 @@ def test_restarted_role_is_not_reported_as_down(story):
 
 def test_running_role_without_events_has_no_explanation(story):
     sentence, chain = why_down(story.killed, "proxy", "running")
-    assert "has no events" in sentence
+    assert "records no failure" in sentence
     assert chain == []
 
 
