@@ -20,7 +20,7 @@ START_SECONDS = 240
 PREFERENCES = 'user_pref("network.dns.disabled", true);\nuser_pref("intl.accept_languages", "en");\n'
 """Without names, Firefox contacts none of its own services."""
 SENTENCES = {
-    "o": "A real chat on three servers",
+    "o": "Overview",
     "d": "disks and committed",
     "e    ": "s2 has a majority",
     "c   ": "s1 disagrees with the majority",
