@@ -20,14 +20,16 @@ START_SECONDS = 240
 PREFERENCES = 'user_pref("network.dns.disabled", true);\nuser_pref("intl.accept_languages", "en");\n'
 """Without names, Firefox contacts none of its own services."""
 SENTENCES = {
-    "o": "Overview",
+    "o": "coordinator",
     "d": "disks and committed",
     "e    ": "s2 has a majority",
     "c   ": "s1 disagrees with the majority",
     "t": "By the book",
-    "s": "coordinates",
+    "s": "coordinator",
 }
 """The keys that are pressed at the end of the recording, and the headline after them."""
+HEADLINE = "(document.querySelector('h1:not(.unseen)') ?? document.querySelector('main')).textContent"
+"""Of a lens without a headline, the labels of its picture."""
 
 
 @contextmanager
@@ -89,7 +91,7 @@ class Session:
         for keys in SENTENCES:
             await self.evaluate("coreto.app.player.goTo(Infinity), coreto.app.draw()")
             await self.press(keys)
-            found[keys] = await self.evaluate("document.querySelector('h1').textContent")
+            found[keys] = await self.evaluate(HEADLINE)
         return found
 
 

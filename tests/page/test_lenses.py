@@ -339,6 +339,7 @@ def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(
         expect(page.locator("thead .folded")).to_have_text(["+1", "+1", "+9"])  # a new client, and ten that have read
         shown = log_on_screen(page)
         assert shown["line"] == shown["commit"]
+        page.set_viewport_size({"width": 900, "height": 700})  # too narrow for all columns
         page.get_by_role("button", name="Older entries").click()
         expect(page.locator("[data-server=s1] .who").first).to_have_text("noop")
         page.get_by_role("button", name="Newer entries").click()
