@@ -432,6 +432,7 @@ def test_duplicate_and_stored_values_are_shown():
     assert any(step.sentence.endswith("had stored (epoch = 1)") for step in told)
 
 
+@pytest.mark.nightly("a further flood; CI has floods in test_adversary.py and test_bad_code.py")
 def test_flood_shows_the_two_messages_that_cause_each_other_and_accuses_neither_line():
     truth = truth_of("endless mismatch")
     assert (truth.run.failure.rule, truth.run.failure.line) == ("flood", None)

@@ -7,7 +7,7 @@ import pytest
 from coreto.exercises.catalogue import EXERCISES
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
-from tests.support.variants import marked, split_seeds
+from tests.support.variants import marked, nightly_unless_repeated, split_seeds
 
 CORRECT_PROGRAMS = correct_programs()
 FOUND_LATE = (
@@ -17,11 +17,12 @@ FOUND_LATE = (
     "the coordinator confirms what only it has stored",
 )
 LONG_SEARCH = pytest.mark.nightly("a long search; CI has other mistakes in the same exercise")
+SECOND_DESIGN = nightly_unless_repeated("a second design; CI judges the solution of the same exercise")
 name_of = attrgetter("name")
 
 
 @pytest.mark.parametrize("seeds", split_seeds(4, 20))
-@pytest.mark.parametrize("name", CORRECT_PROGRAMS)
+@pytest.mark.parametrize("name", marked(CORRECT_PROGRAMS, SECOND_DESIGN, only=["replicated-chat, another design"]))
 def test_correct_program_passes_every_level(name, seeds):
     assert first_failure(CORRECT_PROGRAMS[name], seeds) is None
 

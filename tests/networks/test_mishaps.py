@@ -37,7 +37,7 @@ def _isolation(hosts):
         missing("namespaces for mounts and processes (they need Linux, root and unshare)")
 
 
-@nightly_unless_repeated("CI operates the lab of the manual, and compares the screens of one mishap")
+@nightly_unless_repeated("CI operates the lab of the manual")
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("_isolation")
 def test_lab_keeps_its_promises_through_mishaps(tmp_path):
@@ -54,6 +54,7 @@ def test_lab_keeps_its_promises_through_mishaps(tmp_path):
 @needs("node")
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_isolation")
+@pytest.mark.nightly("a second journey in namespaces; CI operates the lab of the manual, and replays a story")
 def test_screens_agree_with_the_probe_while_a_follower_is_down_and_afterwards(tmp_path):
     outcome = replay(tmp_path, ["laptop", "inject s1 kill"], ONLY_SCREENS)
     assert not outcome.promise, outcome.report()

@@ -102,7 +102,9 @@ def test_packaged_program_contains_the_guide(programs, settings, kind):
     assert finished.stdout.startswith("The first chat"), finished.stderr
 
 
-@every_kind
+@pytest.mark.parametrize(
+    "kind", marked(KINDS, pytest.mark.nightly("CI runs the exercise in the one-file program"), but=["file"])
+)
 def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modules(
     programs, settings, kind, tmp_path, monkeypatch
 ):
@@ -121,7 +123,7 @@ def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modu
     assert "it arrived before it was sent" in Path("failure.html").read_text("utf-8")
 
 
-@pytest.mark.nightly("CI runs one exercise in each packaged program")
+@pytest.mark.nightly("CI runs one exercise in the one-file program")
 def test_packaged_program_judges_a_class_with_limits_and_repeatable_sets(programs, settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     try_exercises(lambda *words, **typed: call(programs["file"], settings, *words, **typed).stdout, tmp_path)
@@ -224,7 +226,16 @@ def prompt(programs, settings, tmp_path):
         yield start
 
 
-@pytest.mark.parametrize(("kind", "mishap"), [("folder", move_away), ("file", move_away), ("file", replace_by_another)])
+@pytest.mark.parametrize(
+    ("kind", "mishap"),
+    [
+        ("folder", move_away),
+        ("file", move_away),
+        pytest.param(
+            "file", replace_by_another, marks=pytest.mark.nightly("a further mishap; CI moves both programs away")
+        ),
+    ],
+)
 def test_moved_program_restarts_a_server_and_goes_on_chatting_and_quits(prompt, kind, mishap):
     program, process, ask = prompt(kind)
     mishap(program)
@@ -366,7 +377,16 @@ def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(family,
 @pytest.mark.parametrize(
     ("kind", "whom"),
     # Only the one-file program has a boot process of its own.
-    [("folder", "launcher"), ("file", "boot"), ("file", "launcher"), ("file", "boot launcher")],
+    [
+        ("folder", "launcher"),
+        ("file", "boot"),
+        pytest.param(
+            "file",
+            "launcher",
+            marks=pytest.mark.nightly("CI kills the launcher of a folder, and both processes of a file"),
+        ),
+        ("file", "boot launcher"),
+    ],
 )
 def test_child_processes_exit_if_the_program_is_killed(family, programs, settings, kind, whom, unpacked):
     cluster = family(kind)

@@ -10,12 +10,17 @@ import pytest
 from tests.support.repetitions import repetitions
 from tests.support.shipped_lessons import shipped_lessons
 from tests.support.tools import require
+from tests.support.variants import nightly_unless_repeated
 
 pytestmark = pytest.mark.processes
 
 SCRIPT = Path(__file__).with_name("random-learner.js")
 
 
-def test_random_learner_always_sees_the_right_moment_and_can_finish():
-    asked = msgspec.json.encode({"lessons": list(shipped_lessons("en")), "seeds": repetitions(500)})
+@pytest.mark.parametrize(
+    "seeds",
+    [100, pytest.param(repetitions(500), marks=nightly_unless_repeated("further seeds; CI runs the first 100"))],
+)
+def test_random_learner_always_sees_the_right_moment_and_can_finish(seeds):
+    asked = msgspec.json.encode({"lessons": list(shipped_lessons("en")), "seeds": seeds})
     assert json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, timeout=600)) == []

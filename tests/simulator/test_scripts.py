@@ -1,10 +1,11 @@
 """Every protocol script gives its stored output, and fails without the rule that it names.
 
 `pytest tests/simulator/test_scripts.py --regenerate` stores the current output; check the difference before you commit
-it.
+it. The longest script needs `--nightly`.
 """
 
 import re
+from operator import attrgetter
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.script import SCRIPTS, run_script
 from coreto.simulator.script_expectations import ExpectationError
 from tests.simulator.mutants import FOUND_BY
+from tests.support.variants import marked
 
 FILES = sorted(Path(str(SCRIPTS)).glob("*.txt"))
 MUTATION = re.compile(r"^# mutation: (.+)$", re.MULTILINE)
@@ -23,7 +25,8 @@ VERDICT = re.compile(r"^# verdict: (.+)$", re.MULTILINE)
 """… and the failure: an invariant of replication.md §13, or `expect`."""
 SCENARIOS = range(1, 37)
 """The scenarios of replication.md §14: S1 to S36."""
-every_script = pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
+LONGEST = pytest.mark.nightly("simulates ten minutes; CI runs it without its rule, and replaces disks in test_churn.py")
+stem = attrgetter("stem")
 
 
 def head(pattern: re.Pattern[str], path: Path) -> str:
@@ -32,7 +35,7 @@ def head(pattern: re.Pattern[str], path: Path) -> str:
     return found[1]
 
 
-@every_script
+@pytest.mark.parametrize("path", marked(FILES, LONGEST, only=["M3-replaced-after-ten-minutes"], name=stem), ids=stem)
 def test_script_produces_its_stored_output(path, request):
     text = path.read_text("utf-8")
     shown = run_script(text)
@@ -42,7 +45,7 @@ def test_script_produces_its_stored_output(path, request):
         assert shown == text
 
 
-@every_script
+@pytest.mark.parametrize("path", FILES, ids=stem)
 def test_script_fails_when_its_protocol_rule_is_removed(path):
     with without(head(MUTATION, path)), pytest.raises((ViolationError, ExpectationError)) as caught:
         run_script(path.read_text("utf-8"))

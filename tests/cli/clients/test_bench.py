@@ -13,6 +13,7 @@ pytestmark = pytest.mark.processes
 
 SECONDS = 110.0
 SHORT = ("--runs", "1", "--seconds", "0.5", "--warmup", "0.2", "--lang", "en")
+FURTHER = pytest.mark.nightly("a further benchmark; CI runs publish, startup and memory")
 
 
 def test_bench_publish_starts_its_own_cluster(tmp_path):
@@ -51,13 +52,13 @@ def test_startup_time_is_printed_as_json(tmp_path):
 @pytest.mark.parametrize(
     ("work", "value", "flags"),
     [
-        ("fanout", "deliveries", ("--subscribers", "3", "--window", "8")),
-        ("history", "rate", ("--clients", "1", "--messages", "500")),
+        pytest.param("fanout", "deliveries", ("--subscribers", "3", "--window", "8"), marks=FURTHER),
+        pytest.param("history", "rate", ("--clients", "1", "--messages", "500"), marks=FURTHER),
         pytest.param(
             "failover",
             "gap_s",
             ("--processes",),
-            marks=pytest.mark.nightly("a cluster of processes; CI runs the other benchmarks"),
+            marks=FURTHER,
         ),
         ("memory", "after_mib", ("--messages", "500")),
     ],

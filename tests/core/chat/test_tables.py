@@ -137,7 +137,7 @@ def test_number_of_cached_rows_is_limited(disk):
     marked(
         ["messages", "topics", "channels", "outcomes"],
         pytest.mark.nightly("the same model for a further table"),
-        only=["topics", "channels"],
+        but=["messages"],
     ),
 )
 def test_tables_behave_like_dictionaries(table):

@@ -105,6 +105,7 @@ def test_no_message_is_lost_when_the_coordinator_and_the_leader_of_the_stream_ar
 
 
 @needs("nats-server")
+@pytest.mark.nightly("a further fault; CI kills the leader of the stream, and pauses one NATS server")
 def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
     alone = msgspec.structs.replace(streamed(tmp_path / "data"), servers=1)
     with running(alone) as cluster, patient_client(cluster) as client:
@@ -119,6 +120,7 @@ def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
 
 
 @needs("nats-server")
+@pytest.mark.nightly("a second move; CI moves a log between streams in test_nats_trouble.py")
 def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
     data, said = tmp_path / "data", list[str]()
     there, back = partial(move_to_stream, nats_urls=OWN, progress=quiet), partial(move_to_disk, progress=quiet)

@@ -15,7 +15,6 @@ from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
 pytestmark = pytest.mark.timeout(600)
-FURTHER_LESSON = pytest.mark.nightly("a cluster and a class for each lesson; CI gives one")
 
 
 def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_of_the_journal():
@@ -26,9 +25,8 @@ def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_o
     assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
 
 
-@pytest.mark.parametrize(
-    "name", [name if name == "failover" else pytest.param(name, marks=FURTHER_LESSON) for name in LESSONS]
-)
+@pytest.mark.nightly("a cluster and a class for each lesson; CI takes one lesson in test_alone_browser.py")
+@pytest.mark.parametrize("name", LESSONS)
 def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
         give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)

@@ -47,6 +47,7 @@ def as_notepad_saves(text):
     }
 
 
+@pytest.mark.nightly("a second lesson in the browser; CI takes a shipped one, and reads own lessons")
 def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_table(browser):
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)

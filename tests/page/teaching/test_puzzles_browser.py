@@ -47,6 +47,7 @@ def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, s
         expect(page.locator(".all .is-solved")).to_have_count(len(puzzles()))
 
 
+@pytest.mark.nightly("a second game; CI makes moves in a puzzle, and reloads a socket challenge")
 def test_game_survives_undo_a_reload_and_another_language_and_the_solution_plays_itself(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address) as page:

@@ -7,8 +7,10 @@ from tests.simulator.screens.oracle import campaign
 from tests.simulator.screens.prompt import Prompt
 from tests.simulator.screens.world import World
 from tests.support.repetitions import repetitions
+from tests.support.variants import nightly_unless_repeated
 
 
+@nightly_unless_repeated("drawn runs; CI compares the status with the truth after fixed steps")
 def test_status_says_nothing_false_and_knows_the_state_of_a_reachable_majority():
     false_statements, counts = campaign(range(repetitions(24)))
     assert false_statements == []

@@ -20,6 +20,7 @@ from coreto.teaching.scenarios.reading import names
 from coreto.teaching.scenarios.run import CrashCollector
 from coreto.teaching.scenarios.stage import Deadline, ScenarioCluster
 from tests.support.running import holdings
+from tests.support.variants import marked
 from tests.support.waiting import wait_until
 from tests.teaching.scenarios.conftest import altered, broken, built_in, run
 
@@ -99,7 +100,14 @@ def split_and_killed():
     )
 
 
-@pytest.mark.parametrize("name", names())
+@pytest.mark.parametrize(
+    "name",
+    marked(
+        names(),
+        pytest.mark.nightly("the two dearest scenarios; CI runs the others"),
+        only=["highest-returns", "duplicate-requests"],
+    ),
+)
 def test_every_scenario_gives_its_expected_verdict(name):
     assert_valid(run(built_in(name)))
 

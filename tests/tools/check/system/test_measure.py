@@ -35,6 +35,7 @@ def test_system_without_a_coordinator_neither_asks_nor_elects_nor_announces():
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
 
+@pytest.mark.nightly("a further system that announces nobody; CI has one in test_system_rules.py")
 def test_copies_on_the_topic_of_elections_announce_nobody():
     assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
 
@@ -44,7 +45,10 @@ def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_c
     assert (results["P25"], results["P29"]) == ("wrong", "not reached")
 
 
-@pytest.mark.parametrize(("seed", "field"), [(196, "differs"), (264, "ok")])
+@pytest.mark.parametrize(
+    ("seed", "field"),
+    [(196, "differs"), pytest.param(264, "ok", marks=pytest.mark.nightly("a further seed; CI has 196"))],
+)
 def test_number_of_a_request_is_not_taken_for_its_clock(seed, field):
     """In seed 196, the reference has no clock."""
     results = results_of(case_of(seed))
@@ -108,6 +112,7 @@ def test_early_heartbeats_do_not_make_up_for_a_long_silence():
     assert results_of(case_of(1122))["P26"] == "wrong"
 
 
+@pytest.mark.nightly("a further seed that announces nobody; CI has such a system in test_system_rules.py")
 def test_signs_of_life_announce_nobody_while_one_server_is_down():
     assert results_of(case_of(254))["P29"] == "wrong"
 
@@ -127,6 +132,7 @@ def test_server_that_dies_of_the_checks_request_is_not_blamed_for_its_buffer():
     assert results_of(planted(DiesOfAList, 1))["P11"] == "no verdict"
 
 
+@pytest.mark.nightly("a further late start; CI has servers that miss their first announcements")
 def test_servers_that_miss_their_first_election_are_restarted_before_a_second_long_outage():
     class WakesLate:
         class Server:

@@ -35,6 +35,7 @@ def test_project_that_speaks_json_breaks_only_that_demand_and_is_judged_again_fr
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.nightly("a second run in containers; CI shifts replies in the simulated engine")
 def test_time_in_a_reply_is_shifted_on_a_connection_that_is_already_open(engine):
     recording = Recording(Record(edition=read_edition("2026")))
     with ProjectRun(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:

@@ -15,7 +15,12 @@ def p27(report):
     ("habits", "result", "words"),
     [
         ("iso-times", "ok", "timestamps of s1 followed"),
-        ("whole-times", "ok", "timestamps of s1 followed"),
+        pytest.param(
+            "whole-times",
+            "ok",
+            "timestamps of s1 followed",
+            marks=pytest.mark.nightly("a further format of times; CI has two others"),
+        ),
         ("protobuf", "ok", "timestamps of s1 followed"),
         ("ignores-time", "no verdict", "timestamps of s1 did not follow"),
         ("ignores-time no-nftables", "ok", "was not tested"),
