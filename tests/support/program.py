@@ -24,6 +24,8 @@ END_SECONDS = 60.0
 def environment() -> dict[str, str]:
     """Return the environment without settings of the developer."""
     inherited = {key: value for key, value in os.environ.items() if not key.startswith(NOT_OURS)}
+    for size in ("COLUMNS", "LINES"):  # readline sets them for pytest's workers, and they would beat a terminal's size
+        inherited.pop(size, None)
     return inherited | {"LANG": "C.UTF-8", "NO_COLOR": "1"}
 
 
