@@ -61,8 +61,9 @@ def test_notice_is_short():
 
 
 @pytest.mark.parametrize("language", texts.LANGUAGES)
-def test_page_that_a_message_names_exists(language):
+def test_page_that_a_message_names_exists(language, call):
     names = set(re.findall(r"`coreto guide ([a-z-]+)`", " ".join(messages_with_commands())))
     all_chapters = list(chapters(documents(), language))
     assert names >= {"lab", "operations"}
-    assert [name for name in names if find_chapter(name, all_chapters) is None] == []
+    assert [name for name in names if find_chapter(name, all_chapters) is None] == ["all"]
+    assert "operations" in call("guide", "all").stdout  # that word lists the pages
