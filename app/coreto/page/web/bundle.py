@@ -4,8 +4,13 @@ A browser needs most of a second to load a hundred small modules, also from its 
 classroom's network needs much longer. Joining them takes milliseconds, so it is done for each request, and there is no
 build step.
 
-Each module becomes a function that returns its exports. That gives the same result as `import` only for the forms of
-`import` and `export` below, and without cycles; anything else raises `ValueError`.
+Each module becomes a function that returns its exports:
+
+    import { a as b } from "./first.js";        const module1 = (() => { const {a:b} = module0;
+    export const c = b + 1;                     const c = b + 1; return { c }; })();
+
+That gives the same result as `import` only for the forms of `import` and `export` below, and without cycles; anything
+else raises `ValueError`.
 """
 
 from __future__ import annotations
@@ -15,7 +20,7 @@ import re
 from coreto.page.web.static_files import resolve, text_of
 
 BUNDLED_FILES = ("main.js", "main.css", "phone.js", "phone.css")
-"""The files that the two pages name."""
+"""The files that `index.html` and `phone.html` load; each is served together with all that it imports."""
 _IMPORT = re.compile(r'^import (?:(\{[\w\s,]*\}) from )?"(\.\.?/[\w./-]+)";$', re.MULTILINE)
 _EXPORTED_DECLARATION = re.compile(r"^export ((?:const|class|(?:async )?function) (\w+))", re.MULTILINE)
 _EXPORT_LIST = re.compile(r"\bexport ?\{([\w\s,$]*)\};")
@@ -44,7 +49,7 @@ def bundle(name: str) -> str:
 
 
 def _add_module(name: str, wrapped_modules: dict[str, str], importers: tuple[str, ...]) -> None:
-    """Add a module after those that it imports."""
+    """Add a module after those that it imports. `importers`: the chain of imports that led to it, to detect a cycle."""
     if name in importers:
         raise ValueError(f"modules import each other: {' → '.join((*importers, name))}")
     if name in wrapped_modules:

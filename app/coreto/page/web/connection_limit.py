@@ -80,7 +80,10 @@ class _NewConnection(asyncio.Protocol):
 
 
 def is_local(transport: asyncio.BaseTransport | None) -> bool:
-    """Whether a connection comes from this computer."""
+    """Whether a connection comes from this computer: then both of its ends have the same address.
+
+    A reverse proxy on this computer makes the connections of all its browsers look local.
+    """
     if transport is None:
         return False
     peer_address = transport.get_extra_info("peername")

@@ -26,7 +26,7 @@ from coreto.texts import _, speaking
 
 GUESSES_MAX = 30
 ALL_GUESSES_MAX = 300
-"""Maximum wrong codes in `GUESS_SECONDS`, from one computer and from all. At that rate, a guess takes years."""
+"""Maximum wrong codes in `GUESS_SECONDS`, from one computer and from all. At that rate, guessing takes years."""
 GUESS_SECONDS = 60.0
 
 
@@ -34,11 +34,12 @@ class ShareRequest(msgspec.Struct):
     """A request to make the chat available to phones."""
 
     room: NetworkAccess | None = None
-    """Only from the cluster itself, which cannot answer a question while it waits for the reply."""
+    """How other machines reach the cluster now. Only the cluster's own process sends it (`LivePage._ask_to_share`):
+    while that waits for the reply, the page could not ask it."""
 
 
 class OpenRequest(msgspec.Struct):
-    """A request to choose an address, or to let terminals and servers in (see `launcher.admin.requests.Open`)."""
+    """A request to choose an address, or to let terminals and servers in; see `OpenToNetwork` in `launcher.admin`."""
 
     lang: Language
     host: str = ""
@@ -61,10 +62,14 @@ class Invitation(ServerPart):
         """Whether the teacher has invited phones."""
         self._network_access = NetworkAccess(is_open=False, host="", base_port=BASE_PORT, awaited=())
         self._hosts: list[str] = []
+        """The addresses of this computer, among which the teacher can choose."""
         self._lock = threading.Lock()
 
     def follow(self, network_access: NetworkAccess) -> dict[str, str]:
-        """Move the invitation to the address that this computer has now. Return it, or why there is none."""
+        """Move the invitation to the address that this computer has now.
+
+        Return the addresses `phone` and `typed`, or an `error`, or nothing if no other computer is invited.
+        """
         with self._lock:
             self._network_access = network_access
             if self._share is None or not (self.is_wanted or network_access.is_open):
@@ -116,9 +121,8 @@ class Invitation(ServerPart):
         if self.control is None and self.host_and_port:
             return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True
-        return self.follow(
-            request.room or self._network_access
-        )  # in no other thread: all of them may be waiting for the cluster
+        # This runs in the event loop, because all of its threads may be waiting for the cluster.
+        return self.follow(request.room or self._network_access)
 
     async def _open_cluster(self, call: RouteCall) -> Answer:
         request = call.body(OpenRequest)

@@ -83,7 +83,8 @@ class TabPrompts:
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
         that is sent again with the same number is executed only once.
 
-        A result also contains the user and the open conversation, and `confirm` if a yes would execute that line.
+        A result also contains the `user` and the open conversation (`place`). If the command has asked for a
+        confirmation, `confirm` is the line that a yes would execute.
         """
         prompt = self._prompts.get(tab)
         if prompt is None:
@@ -145,6 +146,7 @@ class TabPrompts:
                     prompt.session.sync_read_positions()
 
     def close(self) -> None:
+        # Cancel first: `sync_tabs` holds `_sync_lock` while it waits for the cluster.
         prompts = tuple(self._prompts.values())
         for prompt in prompts:
             prompt.session.chat.cancel_background()
@@ -166,7 +168,7 @@ class TabPrompts:
                 session.start_channel = ""
                 try:
                     session.attach(self._control)
-                except ClientError:
+                except ClientError:  # the supervisor does not answer now, but may when a command needs it
                     session.control = self._control
                 prompt = self._prompts[tab] = TabPrompt(session, Lanes(), {}, time.monotonic())
             return prompt

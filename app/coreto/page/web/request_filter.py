@@ -105,7 +105,7 @@ class RequestFilter:
     async def admit(self, request: web.Request, min_access_level: AccessLevel | None) -> RouteCall:
         """Read a request. Refuse it if the access level of its key is below `min_access_level`.
 
-        Only browsers on this computer may inject faults.
+        Only browsers on this computer may inject faults: from another one, the teacher's key gives the level `watch`.
         """
         access_level = self._keys.access_level_of(request.headers.get(KEY_HEADER, "")) if min_access_level else "chat"
         if access_level == "teach" and not is_local(request.transport):

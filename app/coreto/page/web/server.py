@@ -57,7 +57,7 @@ FRAME_SECONDS_MAX = 0.3
 """Longest time between two frames."""
 STOP_SECONDS = 5.0
 FAILURES_MAX = 5
-"""After this many errors the web server stops."""
+"""The web server starts again after a crash, and stops for good after this many. A failed request is no crash."""
 
 
 class RunRequest(msgspec.Struct):
@@ -143,7 +143,10 @@ class PageServer:
         return int(port)
 
     def show(self, feed: Feed, parts: Iterable[ServerPart]) -> None:
-        """Replace a recording, and its parts without routes; browsers connect again. May be called from any thread."""
+        """Show another recorded journal; browsers connect again. May be called from any thread.
+
+        The routes were registered at the start, so the new `parts` can add only updates to the streams.
+        """
         self._parts = [self._view_routes, *parts, self.invitation]
         old_feed, self._feed = self._feed, feed
         self._view_routes.show(feed)
@@ -263,9 +266,8 @@ class PageServer:
             for server in self._asyncio_servers:
                 server.close()
             await runner.cleanup()
-            if (
-                self._prompts is not None and self._stop.is_set()
-            ):  # the loop waits for threads that wait for the cluster
+            # The event loop ends only after its threads, and some may be waiting for the cluster: cancel them.
+            if self._prompts is not None and self._stop.is_set():
                 await asyncio.to_thread(self._prompts.close)
 
     async def _sync_tabs_regularly(self) -> None:
@@ -282,6 +284,7 @@ class PageServer:
         while not self._stop.is_set():
             await asyncio.get_running_loop().run_in_executor(self._refresher, self._refresh)
             cpu_time_before = time.thread_time()
+            # The two differ while a scenario plays. The cluster's own feed goes on, so that it has no gap afterwards.
             for feed in {self._feed, self._view_routes.feed}:
                 feed.collect()
             for stream in self._streams:
@@ -359,7 +362,7 @@ class PageServer:
             yield json_line({"again": True})
 
     def _audience(self) -> dict[str, Any]:
-        """Return who is connected, and the addresses for others, for the teacher's page."""
+        """Return the numbers of phones, watching screens and bots, and the invitation, for the teacher's page."""
         streams = self.streams
         addresses = self.invitation.state()
         return {"phones": streams["chat"], "screens": streams["watch"], "bots": self.bots, **addresses}

@@ -18,6 +18,7 @@ _IMPORT = re.compile(r'\b(?:from|import) "(\.\.?/[\w./-]+)"')
 """An import in a module or a style sheet; the group is the relative path."""
 _LINK = re.compile(r'(?:src|href)="/?files/([\w./-]+)"')
 _NAME = re.compile(r"(?:[a-z]+/)?[a-z][a-z0-9_-]*\.([a-z]+)")
+"""A name that a browser may ask for; the group is its suffix. It cannot contain `..`, so it stays inside `FILES`."""
 
 
 def read_file(name: str) -> tuple[bytes, str] | None:
@@ -40,7 +41,7 @@ def resolve(importer: str, path: str) -> str:
 def loaded_by(name: str) -> list[str]:
     """Return the name of a page or module, and of all files that it loads."""
     names = [name]
-    for current in names:
+    for current in names:  # the list grows meanwhile, so the files that these load are read too
         text = text_of(current)
         dependencies = _LINK.findall(text) + [resolve(current, path) for path in _IMPORT.findall(text)]
         names.extend(dependency for dependency in dict.fromkeys(dependencies) if dependency not in names)

@@ -41,6 +41,7 @@ class ViewRoutes(ServerPart):
         self._is_live = is_live
         self._scripts = ProtocolScripts()
         self._stopping: set[asyncio.Future[None]] = set()
+        """The scenarios that are still being stopped, each in a thread."""
         self.scenario: scenarios.ScenarioProcess | None = None
 
     @property
@@ -82,6 +83,7 @@ class ViewRoutes(ServerPart):
         return Content(svg.encode(), "image/svg+xml")
 
     async def _guide(self, call: RouteCall) -> Answer:
+        """Return the lists of scenarios, chapters, exercises, protocol scripts (`lessons`) and puzzles."""
         try:
             request = msgspec.convert({"lang": call.names.get("lang")}, ScriptRequest)
         except msgspec.ValidationError:
@@ -97,6 +99,7 @@ class ViewRoutes(ServerPart):
         }
 
     async def _lesson(self, call: RouteCall) -> Answer:
+        """Play a protocol script or a puzzle. The lessons with cards have their routes in `page.teaching.classroom`."""
         return Content(await asyncio.to_thread(self._scripts.ask, call.body(ScriptRequest)), "application/json")
 
     async def _play(self, call: RouteCall) -> Answer:
