@@ -62,7 +62,7 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     script, style = bundle("main.js"), bundle("main.css")
     head = standalone_head(script, style)
     yield html_start(f"{recording.title} · Coreto" if recording.title else "Coreto", head, lang="en", translate=False)
-    # The array stays open, so that the frames can be appended block by block.
+    # The array stays open, so that the frames can be appended block by block; their line ends become commas.
     open_list = msgspec.json.encode(first_lines).removesuffix(b"]")
     yield f'<script type="application/json" id="recording">{as_script_data(open_list)}\n'
     for block in replay.blocks():

@@ -4,7 +4,11 @@ Python runs only one thread of a process at a time, so many browsers would slow 
 serves the page (see `page.hosting.server_process`). It starts when the first browser connects: until then, this process
 only holds the port.
 
-For each frame, the page's process sends a `Fetch` through a pipe, and gets the new events.
+The two processes talk through pipes:
+
+1. The page's process sends its process id, which Windows needs to share a socket with it.
+2. This process sends a `Setup`, with the listening sockets. It keeps them open too, so the port survives a crash.
+3. For each frame, the page's process sends a `Fetch`, and gets the new events.
 """
 
 from __future__ import annotations
@@ -154,7 +158,10 @@ class LivePage:
         return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": watch_address}
 
     def _ask_to_share(self) -> dict[str, str]:
-        """Ask the web server to make the page available to other computers."""
+        """Ask the web server to make the page available to other computers.
+
+        The request goes over HTTP, as a browser's does, so it also starts the page's process if none runs yet.
+        """
         import http.client  # only a class needs it
 
         headers = {
@@ -238,6 +245,7 @@ class LivePage:
     def _answer_fetch(self, fetch: Fetch) -> list[Event]:
         for error_text in fetch.errors:
             self._report_error(error_text)
+        # If the page's process crashes, the next one accepts phones from the start.
         self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
         state_events, messages = self._queue.take()
         self._queue.takes_messages = fetch.messages

@@ -123,7 +123,8 @@ def _follow_network_access(
     """Ask the cluster every second how other computers reach it, and update the invitation for phones."""
     while not ended.is_set():
         with suppress(ClientError):
-            network_access = control.open()
+            network_access = control.open()  # without arguments, it only asks
+            # `successor` is a function. After a take-over, it leads the tabs' clients to the new first machine.
             directory.successor = network_access.successor.copy
             server.invitation.follow(network_access)
         ended.wait(CHECK_SECONDS)
@@ -138,7 +139,7 @@ def _connect(setup: Setup, context: Context, inbox: InboxWorker, machine: str) -
         reference=setup.endpoints.reference,
         context=context,
         key=ControlClient(Path(setup.control)).key,
-        # The routing id tells the broker for which computer a request is sent. `bytes` gives an empty id.
+        # The routing id tells the broker for which computer a request is sent. `bytes()` is an empty id.
         name=partial(OwnerSecret(setup.owner).new_routing_id, machine) if setup.owner else bytes,
         # The teacher's browser reads direct messages without a code, so it shares no requests with the others.
         inbox=inbox if machine else None,
