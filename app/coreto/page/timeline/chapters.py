@@ -28,6 +28,7 @@ ONE_COMMAND_SECONDS = 0.25
 CLOCK_FAULTS = ("skew", "drift")
 FINDING_TITLE_MAX = 70
 FINDING_TABS = {"two_coordinators": "election", "clock_fell": "lamport", "clock_ignored": "lamport"}
+"""The tab that shows each kind of finding; all others open the overview."""
 
 
 class Chapter(msgspec.Struct, frozen=True):
@@ -68,7 +69,7 @@ def describe_recording(events: Sequence[Event], title: str, frame_count: int) ->
 
 def _describe_tapped(sorted_events: Sequence[Event], end: float, title: str, frame_count: int) -> Recording:
     """The page opens at the first fault, or else at the end. If there are too many chapters, faults come first."""
-    # The end of the container follows, and is the chapter.
+    # A kill is left out: the end of its container follows as an event of its own, and that one is the chapter.
     chapter_events = _chapter_events(
         [event for event in sorted_events if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")]
     )

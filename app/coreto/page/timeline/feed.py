@@ -1,8 +1,8 @@
 """Creates frames from events, and sends them to every browser at its own speed.
 
-Events wait in a queue, and the web server regularly creates a frame from them (`collect`). While no browser is
-connected, only state events are kept. A slow browser gets the newest frames, and the older ones only if they have state
-events.
+Events wait in a queue, and the web server regularly creates a frame from them (`collect`). While no browser
+reads the frames, the queue keeps no messages. A frame that changes no state is a *summary*: it has neither a state
+event nor a check with a new result. A slow browser gets the newest frames, and of the older ones all but the summaries.
 
 A new browser needs the state before its first frame, but the events that caused it have been dropped. So for each role
 and each fault, the latest dropped state event of each kind is kept (`standing`), and sent first.
@@ -38,7 +38,7 @@ BLOCKS_MAX = 180
 SEND_BYTES = 32 * 1024
 """Stored frames are sent in blocks of about this many bytes."""
 BEHIND_MAX = 20
-"""A browser that is more than this many frames behind gets only frames with state events."""
+"""A browser that has fallen behind gets no summaries that are older than this many frames."""
 STATE_EVENTS_KEPT = 10_000
 """Maximum earlier state events that can still be drawn."""
 STANDING_MAX = 1_000
@@ -48,8 +48,7 @@ _encoder = msgspec.json.Encoder()
 
 
 class EncodedFrame(msgspec.Struct, frozen=True):
-    """An encoded frame. If `is_summary` is true, the frame changes no state, so it need not be sent to a slow
-    browser."""
+    """A frame as a line of JSON, encoded once for all browsers."""
 
     number: int
     line: bytes
@@ -100,6 +99,7 @@ class Feed:
         self._readers = 0
         self._checks: deque[_Check] = deque(maxlen=1)
         self._last_outline: Measurement | None = None
+        """The latest check without its time, or None if a state event has come after it."""
         self.position = 0
         """The number of events so far that outdate a check."""
 
@@ -109,12 +109,16 @@ class Feed:
         self._queue.record(event)
 
     def measure(self, measurement: Measurement, position: int | None = None) -> None:
-        """Put a check into the next frame, unless `position`, which was read before the check, is old by then."""
+        """Put the result of a check of the cluster into the next frame.
+
+        `position`: the value of `self.position` when the check began. If that has changed by the next frame, the result
+        is out of date and is dropped (see `page.hosting.live_checks`). With None, the result is always used.
+        """
         self._checks.append(_Check(measurement, position))
 
     @property
     def is_read(self) -> bool:
-        """Whether a browser is connected."""
+        """Whether a browser reads the frames. One that only chats does not."""
         return self._queue.takes_messages
 
     def collect(self) -> None:
@@ -187,6 +191,8 @@ class Feed:
 
     def _has_news(self, frame: Frame) -> bool:
         """Whether a frame changes the state, so that every browser needs it, also to show that moment again."""
+        # Most checks repeat the previous result. After a state event even such a check is news, because it replaces
+        # what the browser has inferred from the event.
         former_outline = None if frame.told else self._last_outline
         self._last_outline = msgspec.structs.replace(frame.measured, time=0.0) if frame.measured else former_outline
         return bool(frame.told) or self._last_outline != former_outline
@@ -194,6 +200,7 @@ class Feed:
     def _frames_after(self, last_sent: int, *, needs_all: bool) -> Iterator[EncodedFrame]:
         """Yield the frames after frame `last_sent`. If `needs_all` is false, compressed frames are included only if
         they have state events."""
+        # Frames are numbered without gaps, so the difference is the number of frames that the browser lacks.
         count = min(len(self._recent_frames), self._recent_frames[-1].number - last_sent) if self._recent_frames else 0
         recent_frames = [self._recent_frames[index] for index in range(-count, 0)]
         # The blocks matter only if the browser lacks all recent frames.

@@ -41,7 +41,7 @@ EVENT_SECONDS = 1e-6
 """The time between two events that a journal gives the same time."""
 RETIMED_MAX = 100_000
 RETIMED_BYTES_MAX = 24_000_000
-"""Maximum events and bytes of a journal whose events get times of their own."""
+"""Maximum events and bytes of a journal that `retimed` passes to `with_own_times`."""
 DELIVERIES_MAX = 20
 """Maximum delivered messages that a frame lists one by one."""
 WORK_MAX = 200
@@ -162,8 +162,10 @@ class FrameBuilder:
         self._acknowledged: dict[str, tuple[int, int]] = {}
         """The epoch and the log index in each server's latest ack."""
         self._originals: dict[str, Sent] = {}
-        """The latest messages of a tapped system as their authors sent them, by the id of each hop."""
+        """The latest messages of a tapped system as their authors sent them, by the id of each hop. So a request that
+        a broker forwards is listed as one from its client."""
         self._recent_work: deque[Sent] = deque(maxlen=WORK_MAX)
+        """The latest `work` messages, in which the broker passes requests to a server."""
         self._snapshots = ServerStates(repeats=repeats)
         self._elections = ElectionExplanations()
 
@@ -228,6 +230,7 @@ class FrameBuilder:
             self._elections.add(event)
 
     def _add_received(self, event: Received, totals: _FrameTotals) -> None:
+        """Match a receipt with its sending. If the sender reports nothing, as a client, count the message here."""
         if event.kind == "append" and not event.ignored:
             totals.heard[event.lane] = event.time
         in_flight = self._in_flight.pop(event.message, None)
@@ -241,6 +244,7 @@ class FrameBuilder:
 
     def _add_sent(self, event: Sent, totals: _FrameTotals) -> None:
         kind, message = event.kind, event.message
+        # Only the messages of a tapped system have a `pattern`.
         if event.pattern:
             self._originals[message] = self._originals.get(event.cause, event) if event.forwarded else event
         elif kind == "append":

@@ -19,7 +19,7 @@ from coreto.prompt.cluster.state import view_of
 from coreto.texts import LANGUAGES, speaking
 
 Fate = Literal["stored", "waiting", "refused", "unsent", "unknown"]
-"""A coarser form of `Writes`."""
+"""What would happen to a message that is written now: a coarser form of `Writes`."""
 Membership = Literal["voter", "learner", "external", ""]
 
 OUTDATING_EVENTS = (
@@ -138,9 +138,11 @@ def _names_in(state: ClusterState) -> list[str]:
 
 
 def _measured_role(state: ClusterState, name: str, faults: FaultsInForce | None) -> MeasuredRole:
+    """Describe a role. A server's part comes from its own answer, or else from what the coordinator knows of it."""
     role_state = state.state_of(name)
     membership = _membership(state, name)
     voter = state.voters.get(name)
+    # Silence does not mean unreachable if a slow disk explains it, or if the launcher runs the server itself.
     is_observed = name in state.slow_disks or (faults is not None and name in faults.local_names)
     role = MeasuredRole(
         role_state,
@@ -148,6 +150,7 @@ def _measured_role(state: ClusterState, name: str, faults: FaultsInForce | None)
         is_unreachable=role_state == "unresponsive" and bool(membership) and not is_observed,
         has_lost_disk=name in state.lost_disks or (voter is not None and voter.is_rejoining),
     )
+    # A supervised server reports its log in events, so the page needs no `commit` for it.
     is_reporting = name in state.programs
     if status := state.statuses.get(name):
         return msgspec.structs.replace(
@@ -158,9 +161,8 @@ def _measured_role(state: ClusterState, name: str, faults: FaultsInForce | None)
             rank=status.rank or 0,
             commit=None if is_reporting else status.commit,
         )
-    if (
-        role_state == "alive" and membership in ("voter", "learner") and state.service == "working"
-    ):  # the coordinator hears it
+    # It has not answered this check, but the coordinator hears it.
+    if role_state == "alive" and membership in ("voter", "learner") and state.service == "working":
         behind = None if is_reporting or voter is None else voter.behind
         commit = None if behind is None else (state.statuses[state.coordinator].commit or 0) - behind
         return msgspec.structs.replace(

@@ -1,5 +1,7 @@
 """Passes the servers' logs and timers on to the frames.
 
+A *snapshot* is here a server's report of its log or of a timer, not a copy of its data.
+
 A browser may miss frames, so the latest snapshots of a running cluster are repeated. An older journal has no snapshots:
 its logs are rebuilt from the entries that each server applied.
 """
@@ -24,7 +26,7 @@ EPOCHS_MAX = 100
 ENTRIES_MAX = 12
 """Maximum entries in a rebuilt snapshot."""
 REBUILT_MAX = 5
-"""Maximum rebuilt snapshots of one server in a frame, besides its last. A busy server reports no more either."""
+"""Maximum rebuilt snapshots of one server in a frame, besides its last; a busy server does not report more often."""
 
 
 class ServerStates:
