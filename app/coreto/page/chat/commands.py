@@ -31,6 +31,7 @@ def available_commands(access_level: AccessLevel) -> list[dict[str, Any]]:
 
 def _command_data(command: PromptCommand) -> dict[str, Any]:
     arguments = [
+        # Only fixed words can be completed: `down ROLE` gives `down`, and `NUMBER` or `--blank-disk` gives nothing.
         {"kind": argument.kind, "choices": [choice.split()[0] for choice in argument.choices if choice[0].islower()]}
         for argument in command.arguments
     ]

@@ -53,7 +53,9 @@ def message_path(entry_events: Sequence[Event], index: int) -> dict[str, Any]:
 def _disk_steps(events: Sequence[Event], coordinator: ev.RoleChanged) -> list[tuple[str, Event]]:
     """Return for each server the first sign that the entry is on its disk.
 
-    An acknowledgement from an earlier epoch is about another entry, which had this index and was replaced.
+    For a follower that is its `ack`, and for the coordinator the report of its log. Without either, it is the moment at
+    which the server applied the entry. An `ack` from an earlier epoch is about another entry, which had this index and
+    was replaced.
     """
     event_by_server: dict[str, Event] = {}
     for event in events:

@@ -45,6 +45,7 @@ class LoginRequest(ChatRequest):
 
 
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
+    """Return the `user`. With `has_code`, the request's code protects the name, and the browser keeps that code."""
     chat = tab.chat
     _refuse_stray_code(request.user, request.name_code)
     has_code = request.protect
@@ -59,7 +60,7 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
     if not any(
         conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places
     ):
-        if HOME_CHANNEL not in chat.channels():  # a refused request would be an entry in the log too
+        if HOME_CHANNEL not in chat.channels():  # ask first: even a refused creation adds an entry to the log
             with suppress(RefusedError):  # somebody else was faster
                 chat.create_channel(HOME_CHANNEL)
         with suppress(RefusedError):  # a user has this name, or the class is closed
@@ -104,7 +105,9 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
         tab.follow("", {})
         return {}
     client = tab.chat.background
-    # This is read first, so that a direct message is counted in the list, or received, or both.
+    # The subscription to direct messages begins after this one. It is read before the list, so a message that arrives
+    # between the two reads is counted and also received; in the other order it would be neither. A tab that has this
+    # user already keeps its subscription.
     last_direct_messages = [] if tab.user == request.user else client.history(user=request.user, limit=1)
     overview = client.places(request.user, ignored=request.ignored)
     channels = {
@@ -220,7 +223,10 @@ def search(tab: TabSession, request: SearchRequest) -> JsonObject:
 
 
 class ReadingsRequest(ChatRequest):
-    """List the users whom a command may mean, if it has a name with spaces and without quotes."""
+    """List the users whom a command may mean, if it has a name with spaces and without quotes.
+
+    `/message ana maria hi` has two *readings* if both `ana` and `ana maria` exist.
+    """
 
     line: str
 

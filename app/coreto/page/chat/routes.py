@@ -114,8 +114,8 @@ class ChatRoutes(ServerPart):
         answer: Callable[[TabSession, RequestType], JsonObject],
         min_access_level: AccessLevel = "chat",
     ) -> Route:
-        """Return the route `/chat/NAME`, which decodes a `request_type` and runs `answer` in a queue of the sender's
-        tab."""
+        """Return the route `/chat/NAME`, which decodes a `request_type` and runs `answer` in the queue `lane` of the
+        sender's tab."""
 
         def answer_with_code(tab: TabSession, request: RequestType) -> JsonObject:
             tab.use_code(lane, request.user, request.name_code)
@@ -148,7 +148,7 @@ class ChatRoutes(ServerPart):
 
     def _send(self, tab: TabSession, request: requests.SendRequest) -> JsonObject:
         answer = requests.send_message(tab, request)
-        if request.place.startswith("@"):  # the cluster publishes it only to the receiver
+        if request.place.startswith("@"):  # it is published only to the receiver, so notify the sender's tabs
             self._notify_tabs({"written": request.place}, request)
         else:
             self.shared_state.poll_soon()
@@ -156,6 +156,7 @@ class ChatRoutes(ServerPart):
 
     def _mark(self, tab: TabSession, request: requests.MarkRequest) -> JsonObject:
         answer = requests.mark_conversation(tab, request)
+        # The user's other tabs fetch their list of conversations again.
         self._notify_tabs({"moved": request.place}, request, except_tab=tab)
         return answer
 

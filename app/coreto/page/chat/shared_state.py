@@ -32,6 +32,7 @@ TEXT_CHANNELS_MAX = 8
 TEXTS_MAX = 12
 """The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
 HOME_CHANNEL = "geral"
+"""The channel that a user who is in no other joins at login."""
 
 Check = Callable[[NetworkChat], ClusterState | None]
 """Returns the state of the cluster, or None if the check must be repeated."""
@@ -66,7 +67,7 @@ class SharedState:
         self.state_requested_at = self.texts_requested_at = float("-inf")
         """When a stream last asked for `state`, and for `texts`, in monotonic seconds."""
         self._last_log_position: tuple[object, ...] = ()
-        """How far the log was when the channels were last read."""
+        """The cluster, its applied index, and whether texts were wanted, when the channels were last read."""
         self._pause = POLL_SECONDS
         self._poll_requested = threading.Event()
         self._closed = threading.Event()
@@ -153,7 +154,11 @@ class SharedState:
 
 
 def _health(cluster: ClusterState) -> str:
-    """Return the condition for the browser's chat, which bypasses a dead broker."""
+    """Return the condition for the browser's chat.
+
+    Its clients bypass a broker that passes nothing on, so that is only `degraded`. A refusal through the broker does
+    reach the user, even if a majority works elsewhere.
+    """
     if cluster.condition == "refused" or (cluster.condition == "misrouted" and cluster.broker == "refuses"):
         return "no_majority"
     return "degraded" if cluster.condition in ("unsent", "misrouted") else cluster.condition

@@ -78,7 +78,7 @@ class TabSession:
         self._pending: dict[str, list[Future[Any]]] = {"write": [], "read": []}
 
     def submit(self, lane: Lane, work: Callable[[], Result]) -> Future[Result]:
-        """Do some work after the earlier work of this queue."""
+        """Do some work after the earlier work of this queue. Raise `RefusedError` if the queue is full."""
         pending = self._pending[lane] = [future for future in self._pending[lane] if not future.done()]
         if len(pending) >= PENDING_MAX:
             raise RefusedError(_("Too many requests are waiting: try again in a moment."), "overloaded")
@@ -101,7 +101,7 @@ class TabSession:
             for topic in self._topics - unchanged_topics:
                 self.chat.unfollow(topic)
             if user != self.user:
-                self.chat.arrivals()  # they were for the former user
+                self.chat.arrivals()  # discard what has arrived for the former user
             for topic in set(last_seq_by_topic) - unchanged_topics:
                 self.chat.follow(topic, direct=topic == user, after=last_seq_by_topic[topic])
             self.user, self._topics = user, set(last_seq_by_topic)
@@ -123,6 +123,7 @@ class TabSession:
         return updates + [self._notifications.popleft() for _number in range(len(self._notifications))]
 
     def _apply_channel_change(self, channel_change: ChannelChange) -> None:
+        """Keep `_topics` equal to the subscriptions after a channel was removed, or renamed to `text`."""
         with self._lock:
             if channel_change.change != "topic":
                 self._topics.discard(channel_change.channel)
@@ -156,7 +157,10 @@ class TabSessions:
         return self._sessions.get((tab, machine))
 
     def find_or_create(self, tab: str, machine: str) -> TabSession:
-        """Return the session of a tab. If there are too many, the one that has been idle longest is closed."""
+        """Return the session of a tab. If there are too many, a new one replaces the one that has been idle longest.
+
+        Raise `RefusedError` if even that one is online.
+        """
         with self._lock:
             session = self._sessions.get((tab, machine))
             if session is None:
