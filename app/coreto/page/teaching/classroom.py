@@ -1,5 +1,9 @@
 """The lesson that the teacher presents on the page, and the votes of the class.
 
+A lesson is a row of *cards*. A card may ask the class to predict something, and then has an *action*: commands that
+break the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and posts each `CardState`.
+This module keeps these states, puts the servers' names into the cards, and passes them to the screens and phones.
+
 Votes stay in this process and never go through the log, because a lesson may have no majority. For the same reason a
 voter needs no login: a phone votes under a random name of its own.
 """
@@ -64,24 +68,28 @@ class Condition(msgspec.Struct, frozen=True):
 
 
 class CardState(msgspec.Struct, frozen=True):
-    """A request to show a card. The sheet follows the last card. Without `lesson`, the lesson ends."""
+    """A request to show a card. Without `lesson`, the lesson ends.
+
+    `card` counts from 0. The index after the last card stands for the closing pages, such as the challenge.
+    """
 
     lesson: str = ""
     card: Index = 0
     is_answered: bool = False
     """Whether the card's action was carried out, which closes the vote."""
     outcomes: tuple[MessageOutcome, ...] = ()
-    """Without any, an answered card keeps those that it had."""
+    """The messages that the action sent. Without these and without `cast`, an answered card keeps those that it had."""
     is_one_each: bool = False
     """Whether only one vote from each address counts."""
     cast: dict[str, tuple[str, ...]] = {}
-    """The servers that have each role. Without any, the card stays as it was when it was last shown."""
+    """The servers for each placeholder of the card, such as `{"coordinator": ("s3",)}` (see `teaching.lesson_roles`).
+    Without any, the card stays as it was when it was last shown."""
     surprises: tuple[Surprise, ...] = ()
     """If there are any, the card's answer is not announced."""
     acted: float = 0.0
     """When the action began, in Unix seconds."""
     is_alone: bool = False
-    """Whether somebody learns without a class; only then is the place stored."""
+    """Whether somebody learns without a class; only then is the progress stored."""
     is_solved: bool = False
     """Whether the lesson's challenge has just been solved."""
     moment: float = 0.0
@@ -102,6 +110,7 @@ class Vote(msgspec.Struct):
     """A prediction. A later one by the same voter replaces it."""
 
     round: str
+    """The `round` of the poll that the phone shows, so that a late vote does not count for the next card."""
     voter: Annotated[str, msgspec.Meta(min_length=16, max_length=64)]
     choice: Index
 
@@ -120,7 +129,6 @@ class _Presentation:
     def __init__(self, lesson_by_language: dict[str, Lesson]) -> None:
         self.name = secrets.token_hex(4)
         self.lesson_by_language = lesson_by_language
-        """The lesson in each language."""
         self.votes: defaultdict[int, Votes] = defaultdict(Votes)
         self.began_at = time.time()
         self.card_states: dict[int, CardState] = {}
@@ -138,7 +146,8 @@ class _Presentation:
                 moment=previous_state.moment,
                 condition=previous_state.condition,
             )
-        if state.acted > previous_state.acted:  # the later cards were answered without this action
+        # The action was carried out anew. Forget the later cards, which were answered without it.
+        if state.acted > previous_state.acted:
             self.card_states = {
                 index: card_state for index, card_state in self.card_states.items() if index < state.card
             }
@@ -146,7 +155,10 @@ class _Presentation:
         return self.card_states[state.card]
 
     def card(self, index: int, lang: str) -> Card:
-        """Return a card with the names of the servers that it was shown with. After a surprise it has no answer."""
+        """Return a card with the names of the servers that it was shown with. After a surprise it has no answer.
+
+        A card that was never shown gets the names of the first card. A lesson of format 1 has no placeholders.
+        """
         from coreto.page.teaching.lesson_fit import card_with_names
 
         lesson = self.lesson_by_language[lang]
@@ -220,9 +232,9 @@ class Classroom(ServerPart):
         return presentation.lesson_by_language if presentation else None
 
     async def _list_lessons(self, call: RouteCall) -> Answer:
-        """Return the lessons in each language. Only the teacher gets the own ones, and what is wrong with them.
+        """Return the lessons in each language. Only the teacher gets her own lessons, and their mistakes.
 
-        Our cards name the servers of the usual cluster, unless the query has `roles`.
+        The built-in cards name s1, s2 and s3. If the query has `roles`, they keep their placeholders instead.
         """
         lang = call.names.get("lang", "")
         built_in = await asyncio.to_thread(_built_in_plans)
@@ -305,7 +317,7 @@ class Classroom(ServerPart):
             state = presentation.update_card(state)
         self._current = state
         self._publish()
-        screen = self._projector_data
+        screen = self._projector_data  # read now: another request may replace it during the wait below
         if state.lesson and state.is_alone:
             is_last = state.card == self._presentations[state.lesson].card_count
             save_position = partial(self._progress.note, is_finished=is_last, is_solved=state.is_solved)
@@ -361,6 +373,7 @@ class Classroom(ServerPart):
             "challenge": {}
             if card
             else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
+            # The placeholders of the card's action for which the cluster has no server.
             "vacant": presentation.vacant_roles(index) if card else [],
             "began": presentation.began_at,
             "answered": [number for number, state in presentation.card_states.items() if state.is_answered],
@@ -369,6 +382,7 @@ class Classroom(ServerPart):
                 for number, state in sorted(presentation.card_states.items())
                 if state.is_answered
             ],
+            # The messages that earlier cards have stored.
             "earlier": [outcome for state in earlier_states for outcome in state.outcomes if outcome.index],
             "votes": votes.counts(len(card.choices) if card else 0, is_one_each=current.is_one_each),
             "most_from_one": votes.most_from_one,
@@ -419,10 +433,8 @@ def _built_in_plans() -> dict[str, dict[str, Plan]]:
 def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
     from coreto.page.teaching.lesson_fit import card_with_names
 
-    servers_by_role = {
-        **DEFAULT_SERVERS_BY_ROLE,
-        "down": DEFAULT_SERVERS_BY_ROLE["critical"],
-    }  # a card restarts the servers that earlier ones killed
+    # `{down}` needs names too, because a card restarts the servers that earlier ones killed.
+    servers_by_role = {**DEFAULT_SERVERS_BY_ROLE, "down": DEFAULT_SERVERS_BY_ROLE["critical"]}
     with speaking(lang):
         cards = tuple(card_with_names(card, servers_by_role) for card in lesson.cards)
         return replace(

@@ -13,6 +13,7 @@ def list_chapters(lang: str) -> list[dict[str, str]]:
     return [
         {"name": chapter.name, "title": chapter.title}
         for chapter in chapters(documents(), lang)
+        # Such as `en/page.md`. Of a subfolder, only its README is listed.
         if chapter.path.count("/") == 1 or chapter.path.endswith("/README.md")
     ]
 

@@ -1,4 +1,7 @@
-"""Fits a lesson to the cluster at hand: puts names into its cards, and finds lines that the cluster would refuse."""
+"""Fits a lesson to the cluster at hand: puts names into its cards, and finds lines that the cluster would refuse.
+
+A *role* is here a placeholder such as `{coordinator}` (see `teaching.lesson_roles`). Lessons of format 1 have none.
+"""
 
 from __future__ import annotations
 
@@ -47,12 +50,17 @@ def card_with_names(card: Card, servers_by_role: ServersByRole) -> Card:
 
 
 def vacant_roles(card: Card, servers_by_role: ServersByRole) -> list[str]:
-    """Return the roles in a card's action that no server has. That no server is down is no obstacle."""
+    """Return the roles in a card's action that no server has. `{down}` may be empty, so it is never listed."""
     return [role for role in roles_in("\n".join(card.action)) if role != "down" and not servers_by_role.get(role)]
 
 
 def _expand_action(line: str, servers_by_role: ServersByRole) -> list[str]:
-    """Return what is typed for one line of an action."""
+    """Return what is typed for one line of an action.
+
+    A command is repeated for each server of a role: `/kill {followers}` gives `/kill s1` and `/kill s2`. Only /skew and
+    /partition take lists: `/partition {minority} | {majority}` gives `/partition s1 | s2,s3`, and with a single role,
+    `/partition {voters}` gives `/partition s1 | s2 | s3`.
+    """
     if not is_command(line):
         return [with_names(line, servers_by_role)]
     command_word, _space, rest = line.partition(" ")
@@ -103,7 +111,8 @@ def obstacles(plan: Plan, programs: Sequence[str], voters: int) -> list[str]:
 def _why_line_cannot_run(line: str, programs: Sequence[str], *, has_roles: bool) -> str:
     if not has_roles and roles_in(line):
         return _("a role in braces needs `<!-- lesson format 2 -->` in the first line of the file")
-    # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
+    # To parse the line, fill its roles with stand-ins such as `<s1>`. They are removed again below, so only the names
+    # that the author wrote are looked up in the cluster.
     placeholders = {
         role: [f"<{name}>" for name in names or ("down",)] for role, names in DEFAULT_SERVERS_BY_ROLE.items()
     }

@@ -31,12 +31,12 @@ class LessonError(Exception):
 
 
 class OwnLessons(NamedTuple):
-    """A folder of lessons. A lesson has the name of its file, which none of ours has, because it has a suffix."""
+    """A folder of lessons. Each is named after its file, with the suffix, so no built-in lesson has the same name."""
 
     folder: Path
 
     def read(self) -> tuple[list[Plan], list[str]]:
-        """Return the lessons in the order of their names, and a sentence for each file that is none or is misread."""
+        """Return the lessons in the order of their names, and a sentence for each error or warning about a file."""
         try:
             files = self._files()
         except OSError as error:
@@ -105,12 +105,14 @@ def _natural_sort_key(name: str) -> list[str]:
 
 
 def _check_line(kind: str, line: str) -> str:
+    """Return why a card cannot play this line, or an empty string (see `teaching.lesson_cards.LineValidator`)."""
     if kind == "script":
         return _check_script(*line.split())
     try:
         name = parse(line).command.name
     except ChatError as error:
         return str(error)
+    # A message has no command name. The commands that only a teacher has are those that change the cluster.
     if name in ("", "show") or (allows("teach", name) and not allows("watch", name)):
         return ""
     return _("a card can write messages and break or mend the cluster, but it cannot use /{name}", name=name)

@@ -30,7 +30,7 @@ class _Versioned(msgspec.Struct, frozen=True):
 
 
 class Progress(_Versioned, frozen=True):
-    """Lessons are known by their names."""
+    """The contents of the file. Lessons are identified by their names."""
 
     lesson: str = ""
     """The lesson that was shown last."""
@@ -48,7 +48,7 @@ class SolvedPuzzle(msgspec.Struct, frozen=True):
 
 
 class ProgressFile:
-    """A lesson goes on without its bookmark, so a file that cannot be read or written is no error."""
+    """Stores the progress. A lesson works without it, so a file that cannot be read or written is no error."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE_NAME

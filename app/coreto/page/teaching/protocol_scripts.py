@@ -1,5 +1,8 @@
 """Protocol scripts for the page, played in a separate process.
 
+A *protocol script* drives simulated servers one command at a time. In this module, *lesson* means a script with a title
+and texts, and not the cards of `page.teaching.classroom`.
+
 A lesson can be played without the rule that it explains. The rule is then switched off in the whole process, so a
 lesson must never run in the same process as real servers.
 
@@ -43,6 +46,7 @@ class ScriptRequest(msgspec.Struct, frozen=True):
     """The name of a lesson, or an empty string for the list of lessons."""
     moves: tuple[str, ...] = ()
     lacks_rule: bool = False
+    """Whether the lesson's rule is off. A lesson begins with its rule and a puzzle without, hence the two fields."""
     known: int = 0
     """Number of steps that the browser already has."""
     puzzle: str = ""
@@ -187,7 +191,11 @@ def chapters_of(lesson: ScriptPlayer, lang: str) -> list[dict[str, object]]:
 
 
 def _story(game: Game, lang: str) -> str:
-    """Return the text of the current chapter, and at the end the conclusion. Leave out what may be false now."""
+    """Return the text of the current chapter, and at the end the conclusion.
+
+    Leave out what may be false now. After a command of the player's own, that is every text. Without the rule, it is a
+    text that was written for the game with the rule, if the two games have come to differ.
+    """
     if not game.is_scripted:
         return ""
     chapter_start = max((index for index, step in enumerate(game.steps) if step.story.en), default=None)

@@ -50,10 +50,12 @@ class PuzzleGames:
             game = self._game_after(puzzle, moves, has_rule=has_rule)
         except MoveError as error:
             return {"error": str(error)}
+        # The player wins by causing harm, such as the loss of a confirmed message.
         win_data = _win_data(puzzle, game) if game.boards[-1].harm else {}
         return {"boards": game.boards[max(0, known_boards) :], **win_data}
 
     def _game_after(self, puzzle: Puzzle, moves: tuple[str, ...], *, has_rule: bool) -> PuzzleGame:
+        # Continue the game with these moves, or with all but the last. A move changes the game, and so its key.
         key = (puzzle.name, has_rule, *moves)
         game = (
             self._games.pop(key, None) or self._games.pop(key[:-1], None) or PuzzleGame(puzzle, lacks_rule=not has_rule)

@@ -27,7 +27,7 @@ class ScenarioProcess:
     def __init__(self, name: str, lang: str, folder: Path | None) -> None:
         """Start the process. `name` is the name of a scenario, or `TOUR`.
 
-        Messages are recorded in `folder`, for diagrams of earlier events. If it is None, they are not recorded.
+        Messages are kept in `folder`, for diagrams of earlier events; with None, in the system's temporary folder.
         """
         self.name = name
         self.feed = Feed()

@@ -13,7 +13,7 @@ from coreto.texts import _, speaking
 from coreto.texts.user_text import UnreadableError
 
 REQUEST_BYTES_MAX = 20_000
-"""Maximum size of a request: twice the most moves, of the longest kind."""
+"""Maximum size of a request: room for `moves` and `later`, each with the most moves allowed, of the longest kind."""
 
 
 class ExperimentRequest(msgspec.Struct, frozen=True):
