@@ -1,6 +1,7 @@
 """Serves the page on which a teacher decides what the check of a class has left open.
 
-It listens on loopback only, behind the same request filter as a cluster's page. Whatever names a group needs the key.
+It listens on loopback only, behind the same request filter as a cluster's page. Only the empty page and its script
+and style sheet are served without the key.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ IDLE_SECONDS = 15.0
 
 
 class DecisionRequest(msgspec.Struct):
-    """A click on the page."""
+    """A request to give or withhold the points of some rules of a group, or to take that decision back."""
 
     group: str
     result: DecisionResult
@@ -40,7 +41,7 @@ class DecisionRequest(msgspec.Struct):
 
 
 class CorrectionRequest(msgspec.Struct):
-    """A click in the reading. Without a meaning, it takes the row's correction back."""
+    """A request to correct what a row of a group's reading means. Without a meaning, it takes the correction back."""
 
     group: str
     row: str

@@ -26,7 +26,10 @@ from coreto.texts import ExplainedError, _, speaking
 
 
 class ProjectPage(TappedDetails):
-    """Serves the page on loopback from its creation to `stop`, and executes its fault keys."""
+    """Serves the page on loopback from its creation to `stop`, and executes its fault keys.
+
+    It is also a part of its own server: it adds the tapped details to the streams, and the route for the export.
+    """
 
     def __init__(self, project: TappedProject, export: Callable[[], str], report_error: Callable[[str], None]) -> None:
         """`export` returns the run as one HTML file. `report_error` shows an error message to the user."""

@@ -21,7 +21,7 @@ from coreto.texts import LANGUAGES, speaking
 BYTES_MAX = 32 << 20
 """Maximum size of what is kept: about half an hour of a project of the course. The oldest is dropped first."""
 BLOCK_BYTES = 64 << 10
-"""The size from which a line of the stream is complete."""
+"""Rows are kept and dropped in blocks of about this size. A line of the stream carries at most one block."""
 
 
 def finding_details(finding: Found) -> dict[str, object]:
@@ -44,7 +44,7 @@ class TappedDetails(ServerPart):
         self._block_count = 0
         """The number of blocks that were ever begun."""
         self._free_bytes = 0
-        """Bytes that the last block still takes."""
+        """The room that is left in the last block."""
         for event in events:
             self.record(event)
 
@@ -56,6 +56,7 @@ class TappedDetails(ServerPart):
         elif isinstance(event, Sent) and event.pattern:
             key = "messages"
             is_forwarded = event.forwarded or (event.pattern == "subscription" and event.role == "proxy")
+            # None if the message has no Lamport value; 0 if it has one, and that is 0.
             stamp = event.stamp if event.stamp or event.stamp_field else None
             # The browser reads the fields of a row by position.
             row = (
