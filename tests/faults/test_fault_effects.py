@@ -109,6 +109,7 @@ EFFECTS: dict[str, tuple[Callable[[str], Faults], Callable[[Way], bool]]] = {
 }
 
 
+@pytest.mark.nightly("CI sees the effect of each fault in effects/test_effects.py")
 @pytest.mark.timeout(300)
 def test_each_fault_affects_one_kind_of_message_in_one_direction_until_it_is_healed(chatty: Broken):
     for name, (read, is_so) in EFFECTS.items():

@@ -87,7 +87,14 @@ class Talker:
 
 
 KINDS = ["python", "node", "go", "c", "java"]
-PAIRS = [("go", "c"), ("c", "java"), ("java", "go")]
+SECOND_PAIR = pytest.mark.nightly("a second pair of these languages")
+PAIRS = [
+    ("python", "node"),
+    pytest.param("node", "python", marks=SECOND_PAIR),
+    ("go", "c"),
+    pytest.param("c", "java", marks=SECOND_PAIR),
+    ("java", "go"),
+]
 
 
 def made(kind: str, part: str, folder: Path) -> list[str | Path]:
@@ -169,7 +176,7 @@ def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
     assert {v.rule: v.cause for v in report.verdicts if v.result != "ok"} == {}
 
 
-@pytest.mark.parametrize(("first", "second"), [("python", "node"), ("node", "python"), *PAIRS])
+@pytest.mark.parametrize(("first", "second"), PAIRS)
 def test_two_starter_clients_exchange_messages(talk, fresh, first, second):
     channel, ana, bia = fresh("praça"), fresh("ana"), fresh("bia")
     one, other = talk(first, ana, channel), talk(second, bia, channel)

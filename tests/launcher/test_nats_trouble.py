@@ -30,6 +30,7 @@ from tests.support.waiting import wait_applied, wait_until
 pytestmark = pytest.mark.processes
 
 with_nats = needs("nats-server")
+further_trouble = pytest.mark.nightly("waits for deadlines; CI has an older stream, a removed message and a lost NATS")
 SECONDS = 60.0
 
 
@@ -110,6 +111,7 @@ def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data)
         assert "reset" not in " ".join(one.said)
 
 
+@further_trouble
 @with_nats
 def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_it(nats, data, call):
     with chat(data, nats.url) as one:
@@ -133,6 +135,7 @@ def _has_stored(one, name, text):
     return any(text in file.read_bytes() for file in one.cluster.folder.server(name).glob("server.db*"))
 
 
+@further_trouble
 @with_nats
 def test_deleted_stream_is_named_and_not_created_again(nats, data, call):
     with chat(data, nats.url, servers=1) as one:
@@ -194,6 +197,7 @@ def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_message
     assert after_following(call, data, commands)[0] == ["kept"]
 
 
+@further_trouble
 @with_nats
 def test_advised_moves_bring_the_log_from_another_nats_to_our_own(nats, data, call):
     with chat(data, nats.url, servers=1) as one:

@@ -39,7 +39,11 @@ pytestmark = [
 KINDS = ("folder", "file")
 SECONDS = 60
 FURTHER_STOP = pytest.mark.nightly("CI stops the one file with SIGTERM")
+FURTHER_KILL = pytest.mark.nightly("CI kills the boot process of the one file")
 every_kind = pytest.mark.parametrize("kind", KINDS)
+one_file_in_ci = pytest.mark.parametrize(
+    "kind", marked(KINDS, pytest.mark.nightly("the folder has the same inside as the one file"), only=["folder"])
+)
 
 
 @pytest.fixture
@@ -96,15 +100,13 @@ def test_program_runs_in_a_debian_without_python(programs, kind):
         clean_root.prove(programs[kind], ROOT / ".cache/clean-root")  # raises an error if its self-test fails
 
 
-@every_kind
+@one_file_in_ci
 def test_packaged_program_contains_the_guide(programs, settings, kind):
     finished = call(programs[kind], settings, "guide", "first-chat", "--lang", "en")
     assert finished.stdout.startswith("The first chat"), finished.stderr
 
 
-@pytest.mark.parametrize(
-    "kind", marked(KINDS, pytest.mark.nightly("CI runs the exercise in the one-file program"), but=["file"])
-)
+@one_file_in_ci
 def test_packaged_program_runs_an_exercise_with_the_debugger_and_the_listed_modules(
     programs, settings, kind, tmp_path, monkeypatch
 ):
@@ -137,7 +139,7 @@ def test_packaged_program_executes_commands_without_a_terminal(programs, setting
     assert "<ana> oi" in finished.stdout
 
 
-@every_kind
+@one_file_in_ci
 def test_packaged_program_contains_both_languages(programs, settings, kind):
     for language, words in (("pt", "não é um número"), ("en", "is not a number")):
         finished = call(programs[kind], settings, "up", "--servers", "99", "--lang", language)
@@ -146,14 +148,15 @@ def test_packaged_program_contains_both_languages(programs, settings, kind):
         assert finished.stderr.count("\n") == 1
 
 
-@pytest.mark.parametrize("kind", marked(KINDS, pytest.mark.nightly("CI tries the one file"), only=["folder"]))
+@pytest.mark.nightly("simulates two whole clusters; CI runs an exercise in the packaged program")
+@one_file_in_ci
 def test_packaged_simulator_uses_several_processes(programs, settings, kind, unpacked):
     finished = call(programs[kind], settings, "simulate", "--seeds", "0-1", "--servers", "3", "--jobs", "2")
     assert finished.returncode == 0, finished.stdout + finished.stderr
     assert unpacked() == []
 
 
-@every_kind
+@one_file_in_ci
 def test_packaged_program_serves_the_page(family, kind):
     address = family(kind).ready["page"].partition("#")[0]
     with build_opener(ProxyHandler({})).open(f"{address}files/main.js", timeout=SECONDS) as answer:
@@ -169,7 +172,7 @@ def test_puzzle_is_solved_in_the_packaged_program_and_shows_its_code(family, bro
         assert "if earlier is not None" in page.inner_text(".puzzle-code mark")
 
 
-@every_kind
+@one_file_in_ci
 def test_browser_does_not_inherit_the_packaged_libraries(programs, settings, tmp_path, kind):
     browser, noted = tmp_path / "browser", tmp_path / "noted"
     browser.write_text(f'#!/bin/sh\necho "$LD_LIBRARY_PATH $1" >{noted}\n')
@@ -363,7 +366,7 @@ def test_packaged_program_stops_normally_and_leaves_no_files(family, tmp_path, k
     assert cluster.warnings() == []
 
 
-@every_kind
+@one_file_in_ci
 def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(family, kind, unpacked):
     cluster = family(kind)
     folders = unpacked()
@@ -378,14 +381,10 @@ def test_killed_role_process_is_restarted_and_leaves_no_temporary_folder(family,
     ("kind", "whom"),
     # Only the one-file program has a boot process of its own.
     [
-        ("folder", "launcher"),
+        pytest.param("folder", "launcher", marks=FURTHER_KILL),
         ("file", "boot"),
-        pytest.param(
-            "file",
-            "launcher",
-            marks=pytest.mark.nightly("CI kills the launcher of a folder, and both processes of a file"),
-        ),
-        ("file", "boot launcher"),
+        pytest.param("file", "launcher", marks=FURTHER_KILL),
+        pytest.param("file", "boot launcher", marks=FURTHER_KILL),
     ],
 )
 def test_child_processes_exit_if_the_program_is_killed(family, programs, settings, kind, whom, unpacked):

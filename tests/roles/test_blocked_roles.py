@@ -265,7 +265,7 @@ def test_limited_queue_survives_a_client_with_heartbeats():
     subprocess.run(command, timeout=60, check=True)
 
 
-@pytest.mark.parametrize("filters", ["if possible", "none"])
+@pytest.mark.parametrize("filters", ["if possible", pytest.param("none", marks=pytest.mark.nightly("a second setup"))])
 @pytest.mark.parametrize("seed", range(repetitions(1)))
 def test_blocked_roles_survive_clients_that_flood_them_and_vanish(seed, filters):
     command = [PYTHON, "-m", "tests.roles.test_blocked_roles", str(seed), filters]

@@ -23,6 +23,7 @@ def check_stories(*arguments):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.nightly("takes a minute alone; CI judges simulated and recorded screens")
 @pytest.mark.timing
 def test_every_screen_is_true_through_pauses_kills_and_a_restart_with_more_servers():
     steps = "up; /pause s2; /restart s2; /kill s3; /partition s1 | s2; up --servers 4"

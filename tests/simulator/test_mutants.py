@@ -10,7 +10,13 @@ from coreto.simulator.virtual_time import Scheduler
 from tests.simulator.mutants import FOUND_BY, OF_NAMES
 from tests.support.variants import marked
 
-FURTHER_RULE = pytest.mark.nightly("CI removes the other rules, and one rule of the names")
+FURTHER_RULE = pytest.mark.nightly("its run takes seconds; CI removes a rule of each kind")
+IN_CI = (
+    *("D1 for acks", "epoch without id", "A4 truncate always", "P3 best log", "majority of who seems alive"),
+    *("dedupe", "no broker key", "decisions are applied first", "read positions never fall"),
+    *("liars left out of the average", "a retry keeps its id at another entrance", "M1 a new server asks again"),
+    "only the owner uses a name",
+)
 
 
 def violation(seed, servers, *, has_names):
@@ -19,7 +25,7 @@ def violation(seed, servers, *, has_names):
     return Simulation(seed, servers, profile=profile).violation()
 
 
-@pytest.mark.parametrize("rule", marked(FOUND_BY, FURTHER_RULE, only=[*OF_NAMES[1:], "who lives knows where to join"]))
+@pytest.mark.parametrize("rule", marked(FOUND_BY, FURTHER_RULE, but=IN_CI))
 def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule, record_property):
     servers, seeds = FOUND_BY[rule]
     with without(rule):

@@ -321,6 +321,7 @@ def test_phone_keeps_a_draft_folds_a_long_message_has_few_tab_stops_and_goes_bac
     expect(page.locator(".chat-places")).to_be_visible()
 
 
+@pytest.mark.nightly("waits until the page gives its stream up")
 def test_phone_whose_stream_falls_silent_stops_saying_healthy_and_recovers(room, window):
     lose_network = """const real = fetch;
         globalThis.fetch = async (path, options) => {

@@ -178,6 +178,7 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
         assert "every 7 s" in typed("/class")
 
 
+@pytest.mark.nightly("a second journey of an admitted device; the simulator checks its rules in CI")
 def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")

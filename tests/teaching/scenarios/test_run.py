@@ -27,6 +27,7 @@ from tests.teaching.scenarios.conftest import altered, broken, built_in, run
 pytestmark = pytest.mark.processes
 
 waits_in_vain = pytest.mark.nightly("waits for deadlines to pass; CI changes a line of other scenarios")
+further_rule = pytest.mark.nightly("CI removes the majority, the deduplication and Lamport's rule")
 
 
 def assert_valid(report):
@@ -127,6 +128,7 @@ class TestWithoutARule:
         monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
         assert_broken(run(built_in("first-election")), "monitored")
 
+    @further_rule
     def test_clocks_that_ignore_their_correction_make_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(ClockFollower, "on_adjust", lambda self, message, now: None)
         scenario = altered(
@@ -135,6 +137,7 @@ class TestWithoutARule:
         finding = assert_broken(run(scenario), "clocks")
         assert finding.message in ("s1", "s2", "s3")
 
+    @further_rule
     def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(InboxWorker, "_send_fetch", lambda self, fetch, code, readers, now: None)
         finding = assert_broken(run(built_in("slow-joiner")), "heard")
@@ -186,6 +189,7 @@ class TestWithOneLineChanged:
     def test_run_is_invalid_if_a_changed_scenario_line_prevents_the_expected_outcome(self, name, old, new, rule, soon):
         assert_not_as_wanted(run(altered_and_short(name, old, new)), rule)
 
+    @waits_in_vain
     def test_run_is_invalid_if_the_condition_of_a_step_is_never_met(self, soon):
         scenario = altered_and_short("coordinator-killed", 'do = ["/kill {first}"]', "")
         assert_broken(run(scenario), "steps")

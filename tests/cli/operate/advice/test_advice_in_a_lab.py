@@ -24,7 +24,7 @@ from tests.support.tools import missing
 from tests.support.waiting import wait_applied, wait_until
 
 further_lab = pytest.mark.nightly(
-    "restarts a lab of three; CI follows the advice for a reset, a recovery and a new server"
+    "restarts a lab of three; CI follows the advice for a key, a recovery and a new server"
 )
 
 NAMES = ("lab2", "lab3")
@@ -108,7 +108,8 @@ def test_damaged_server_and_a_blank_restart_name_the_reset_after_which_it_votes_
     assert first.end() == 0
 
 
-@pytest.mark.parametrize("loss", ["reset", pytest.param("damage", marks=further_lab)])
+@further_lab
+@pytest.mark.parametrize("loss", ["reset", "damage"])
 def test_first_machine_without_a_server_founds_no_rival_and_copies_the_messages_back(loss, lab, start_lab, up, call):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
