@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from coreto.core.health.state import ClusterState
 from coreto.journal.election_events import RoleChanged
-from coreto.journal.events import RoleEnded
+from coreto.journal.events import Found, Inferred, RoleEnded
 from coreto.page.timeline.feed import BEHIND_MAX, BLOCK_FRAMES, RECENT_FRAMES, Feed
 from coreto.page.timeline.frames import Frame, MessageFlow, Sample, with_description
 from coreto.page.timeline.measurement import measurement_of
@@ -81,6 +81,19 @@ def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first
         feed.add(frame(RECENT_FRAMES + 2 * BLOCK_FRAMES + 1 + number))
     assert [told.event["epoch"] for told in feed.standing()] == [2]
     assert min(numbers(feed.read())) == 150
+
+
+def test_new_browser_gets_every_old_finding_and_guess_of_a_tap_that_still_holds(monkeypatch):
+    monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 1)
+    tap = {"role": "tap", "lane": "tap"}
+    findings = [Found(**tap, finding="unresolved", key=key, fields={"host": key, "wanted": "x"}) for key in "abc"]
+    guesses = [Inferred(**tap, what="clock", value="relogio"), Inferred(**tap, what="time", value="hora")]
+    feed = Feed()
+    feed.add(frame(1, *map(with_description, [*findings, *guesses, replace(findings[1], on=False)])))
+    for number in range(2, RECENT_FRAMES + 2 * BLOCK_FRAMES + 1):
+        feed.add(frame(number))
+    kept = [told.event.get("key") or told.event["what"] for told in feed.standing()]
+    assert sorted(kept) == ["a", "c", "clock", "time"]
 
 
 # Messages on disk.

@@ -252,4 +252,6 @@ def _subject(described_event: DescribedEvent) -> tuple[str, ...]:
     event = described_event.event
     if event["event"] == ev.FaultChanged.__struct_config__.tag:
         return "fault", *(str(event.get(key, "")) for key in ("fault", "source", "target", "kind"))
-    return str(event["event"]), str(event.get("name", event.get("lane", "")))
+    # A tap's findings and guesses name no role.
+    field = {"found": "key", "inferred": "what"}.get(str(event["event"]), "name")
+    return str(event["event"]), str(event.get(field, event.get("lane", "")))
