@@ -45,7 +45,7 @@ class LoginRequest(ChatRequest):
 
 
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
-    """Return the `user`. With `has_code`, the request's code protects the name, and the browser keeps that code."""
+    """Return the `user`, and `has_code` if the name is now protected with the code, which the browser then keeps."""
     chat = tab.chat
     _refuse_stray_code(request.user, request.name_code)
     has_code = request.protect
@@ -105,9 +105,9 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
         tab.follow("", {})
         return {}
     client = tab.chat.background
-    # The subscription to direct messages begins after this one. It is read before the list, so a message that arrives
-    # between the two reads is counted and also received; in the other order it would be neither. A tab that has this
-    # user already keeps its subscription.
+    # The subscription begins after the latest direct message. Read that before the list: a message that arrives between
+    # the two reads is then counted and also received; in the other order it would be neither. If the tab's user is
+    # unchanged, its subscription stays.
     last_direct_messages = [] if tab.user == request.user else client.history(user=request.user, limit=1)
     overview = client.places(request.user, ignored=request.ignored)
     channels = {

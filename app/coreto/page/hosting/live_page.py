@@ -245,7 +245,7 @@ class LivePage:
     def _answer_fetch(self, fetch: Fetch) -> list[Event]:
         for error_text in fetch.errors:
             self._report_error(error_text)
-        # If the page's process crashes, the next one accepts phones from the start.
+        # If the page's process crashes while phones can reach it, the next one accepts them from the start.
         self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
         state_events, messages = self._queue.take()
         self._queue.takes_messages = fetch.messages

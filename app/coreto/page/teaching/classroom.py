@@ -1,8 +1,9 @@
 """The lesson that the teacher presents on the page, and the votes of the class.
 
-A lesson is a row of *cards*. A card may ask the class to predict something, and then has an *action*: commands that
-break the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and posts each `CardState`.
-This module keeps these states, puts the servers' names into the cards, and passes them to the screens and phones.
+A lesson is a sequence of *cards*. A card may ask the class for a prediction, and may have an *action*: lines that write
+messages, or break or mend the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and
+posts each `CardState`. This module keeps these states, and puts the servers' names into the cards. It sends the current
+card to the screens, and its question to the phones.
 
 Votes stay in this process and never go through the log, because a lesson may have no majority. For the same reason a
 voter needs no login: a phone votes under a random name of its own.
@@ -373,7 +374,6 @@ class Classroom(ServerPart):
             "challenge": {}
             if card
             else {lang: presentation.challenge(index, lang) for lang in presentation.lesson_by_language},
-            # The placeholders of the card's action for which the cluster has no server.
             "vacant": presentation.vacant_roles(index) if card else [],
             "began": presentation.began_at,
             "answered": [number for number, state in presentation.card_states.items() if state.is_answered],

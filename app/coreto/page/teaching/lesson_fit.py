@@ -57,9 +57,9 @@ def vacant_roles(card: Card, servers_by_role: ServersByRole) -> list[str]:
 def _expand_action(line: str, servers_by_role: ServersByRole) -> list[str]:
     """Return what is typed for one line of an action.
 
-    A command is repeated for each server of a role: `/kill {followers}` gives `/kill s1` and `/kill s2`. Only /skew and
-    /partition take lists: `/partition {minority} | {majority}` gives `/partition s1 | s2,s3`, and with a single role,
-    `/partition {voters}` gives `/partition s1 | s2 | s3`.
+    A command is repeated for each server of a role: `/kill {followers}` gives `/kill s1` and `/kill s2`. In /skew and
+    /partition, a role becomes a list instead: `/partition {minority} | {majority}` gives `/partition s1 | s2,s3`, and
+    with a single role, `/partition {voters}` gives `/partition s1 | s2 | s3`.
     """
     if not is_command(line):
         return [with_names(line, servers_by_role)]

@@ -112,7 +112,7 @@ def _check_line(kind: str, line: str) -> str:
         name = parse(line).command.name
     except ChatError as error:
         return str(error)
-    # A message has no command name. The commands that only a teacher has are those that change the cluster.
+    # A message has no command name. The fault commands are among those that only a teacher has.
     if name in ("", "show") or (allows("teach", name) and not allows("watch", name)):
         return ""
     return _("a card can write messages and break or mend the cluster, but it cannot use /{name}", name=name)

@@ -193,8 +193,8 @@ def chapters_of(lesson: ScriptPlayer, lang: str) -> list[dict[str, object]]:
 def _story(game: Game, lang: str) -> str:
     """Return the text of the current chapter, and at the end the conclusion.
 
-    Leave out what may be false now. After a command of the player's own, that is every text. Without the rule, it is a
-    text that was written for the game with the rule, if the two games have come to differ.
+    Leave out what may be false now: every text, once the player has typed a command; and a text that was written for
+    the game with the rule, if the game without the rule has reached a different state.
     """
     if not game.is_scripted:
         return ""

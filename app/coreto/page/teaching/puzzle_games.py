@@ -55,7 +55,7 @@ class PuzzleGames:
         return {"boards": game.boards[max(0, known_boards) :], **win_data}
 
     def _game_after(self, puzzle: Puzzle, moves: tuple[str, ...], *, has_rule: bool) -> PuzzleGame:
-        # Continue the game with these moves, or with all but the last. A move changes the game, and so its key.
+        # Reuse the game that has these moves, or all but the last. Playing changes it, so it leaves its old key.
         key = (puzzle.name, has_rule, *moves)
         game = (
             self._games.pop(key, None) or self._games.pop(key[:-1], None) or PuzzleGame(puzzle, lacks_rule=not has_rule)

@@ -63,7 +63,7 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     try:
         times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
         windows = [(time, Window(time - BEFORE_SECONDS, _end_of_chapter(events, time))) for time in times]
-        # With at most one chapter, draw the diagram's default window instead, and show it from the start.
+        # With fewer than two chapters, or none to draw, one diagram of the default window serves the whole journal.
         if not windows or len(chapters) <= 1:
             windows = [(0.0, default_window(events))]
         diagrams = [diagram(time, window) for time, window in windows]

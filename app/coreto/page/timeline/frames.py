@@ -230,7 +230,7 @@ class FrameBuilder:
             self._elections.add(event)
 
     def _add_received(self, event: Received, totals: _FrameTotals) -> None:
-        """Match a receipt with its sending. If the sender reports nothing, as a client, count the message here."""
+        """Match a receipt with its sending. Clients and the NATS stream report none, so count their messages here."""
         if event.kind == "append" and not event.ignored:
             totals.heard[event.lane] = event.time
         in_flight = self._in_flight.pop(event.message, None)

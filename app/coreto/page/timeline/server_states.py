@@ -26,7 +26,7 @@ EPOCHS_MAX = 100
 ENTRIES_MAX = 12
 """Maximum entries in a rebuilt snapshot."""
 REBUILT_MAX = 5
-"""Maximum rebuilt snapshots of one server in a frame, besides its last; a busy server does not report more often."""
+"""Maximum rebuilt snapshots of one server in a frame, besides its last. A busy server's reports skip states too."""
 
 
 class ServerStates:

@@ -34,8 +34,8 @@ class ShareRequest(msgspec.Struct):
     """A request to make the chat available to phones."""
 
     room: NetworkAccess | None = None
-    """How other machines reach the cluster now. Only the cluster's own process sends it (`LivePage._ask_to_share`):
-    while that waits for the reply, the page could not ask it."""
+    """How other machines reach the cluster now. Only the cluster's own process sends it (`LivePage._ask_to_share`),
+    because it cannot answer the page's questions while it waits for the reply."""
 
 
 class OpenRequest(msgspec.Struct):
@@ -121,7 +121,7 @@ class Invitation(ServerPart):
         if self.control is None and self.host_and_port:
             return {"phone": self.phone, "typed": self.short_address}
         self.is_wanted = True
-        # This runs in the event loop, because all of its threads may be waiting for the cluster.
+        # This runs in the event loop, because all worker threads may be waiting for the cluster.
         return self.follow(request.room or self._network_access)
 
     async def _open_cluster(self, call: RouteCall) -> Answer:

@@ -284,7 +284,7 @@ class PageServer:
         while not self._stop.is_set():
             await asyncio.get_running_loop().run_in_executor(self._refresher, self._refresh)
             cpu_time_before = time.thread_time()
-            # The two differ while a scenario plays. The cluster's own feed goes on, so that it has no gap afterwards.
+            # The two differ while a scenario plays. The cluster's feed still turns its state events into frames.
             for feed in {self._feed, self._view_routes.feed}:
                 feed.collect()
             for stream in self._streams:
