@@ -148,10 +148,19 @@ def test_status_and_servers_show_a_voter_that_nobody_reaches_as_not_answering(se
 def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped(stopped, may_work):
     seen = observed(["s1"], no_quorum=True)
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
-    problems = health_of(view_of(state)).problems
-    assert problems[0].startswith("no quorum: 1 of 3")
-    assert ("the others may be storing" in problems[-1]) == may_work
-    assert any("may be storing" in problem for problem in problems) == may_work
+    health = health_of(view_of(state))
+    assert health.problems[0].startswith("no quorum: 1 of 3")
+    assert ("s2, s3 may be storing" in health.problems[-1]) == may_work
+    assert any("may be storing" in problem for problem in health.problems) == may_work
+    assert ("the others may be storing" in health.verdict) == may_work  # the table names them
+
+
+@pytest.mark.parametrize("path", ["refuses", "unconfirmed"])
+def test_problems_say_why_messages_through_the_broker_may_fail(path):
+    state = assess(msgspec.structs.replace(observed(), broker=path))
+    assert health_of(view_of(state)).problems == (
+        "the broker gets no answer from the coordinator s3: messages that go through it may fail",
+    )
 
 
 def test_status_asks_anew_at_a_prompt_that_checks_regularly(session, chat, monkeypatch):

@@ -128,7 +128,11 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
     voter_problems = (
         _trouble_of(name, state) or _state_of(name, state.voters[name]) for name in _reported_voters(view)
     )
-    return tuple(filter(None, (view.problem, *voter_problems, *_lesser_problems(view))))
+    worst_problem = view.problem
+    if state.writes == "misrouted":  # `view.problem` leaves out the cause, to fit the status line
+        template = N_("the broker gets no answer from the coordinator {name}: messages that go through it may fail")
+        worst_problem = _(template, name=view.coordinator)
+    return tuple(filter(None, (worst_problem, *voter_problems, *_lesser_problems(view, names_servers=True))))
 
 
 def _reported_voters(view: ClusterView) -> tuple[str, ...]:
@@ -154,11 +158,11 @@ def _cause_of(view: ClusterView) -> str:
     return "" if state.writes in ("misrouted", "waiting") or state.service == "no_quorum" else view.problem
 
 
-def _lesser_problems(view: ClusterView) -> tuple[str, ...]:
+def _lesser_problems(view: ClusterView, *, names_servers: bool = False) -> tuple[str, ...]:
     """Return the texts that follow the worst problem and those of single servers. Some may be empty."""
     is_external = view.state.service == "external"
     unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
-    return (*view.other_problems, unknown, _silent_majority_text(view), *view.warnings)
+    return (*view.other_problems, unknown, _silent_majority_text(view, names_servers=names_servers), *view.warnings)
 
 
 def _as_sentence(text: str, names: Collection[str]) -> str:
@@ -176,9 +180,11 @@ def _missing_entries(state: ClusterState, name: str) -> int | None:
     return max(0, state.last - status.last)
 
 
-def _silent_majority_text(view: ClusterView) -> str:
-    if not view.state.silent_majority:
+def _silent_majority_text(view: ClusterView, *, names_servers: bool) -> str:
+    if not (names := ", ".join(view.state.silent_majority)):
         return ""
+    if names_servers:
+        return _("If only the network has failed, {names} may be storing messages without the rest", names=names)
     return _("If only the network has failed, the others may be storing messages")
 
 
