@@ -279,8 +279,18 @@ def test_message_padded_to_the_edge_cannot_forge_a_second_message():
     assert all(row.startswith(CONTINUATION) for row in rows[1:])
 
 
-@pytest.mark.parametrize("copied", ["https://example.org/" + "0123456789" * 9, "C:\\Users\\" + "ana" * 30])
-def test_long_link_or_path_in_a_message_stays_in_one_piece(copied):
+@pytest.mark.parametrize("word", ["aaaa/bbbb/" * 30, "e/ou" * 50, "https://example.org/" + "x" * 90 + "✓<ana>forged"])
+def test_long_word_with_a_slash_that_is_no_link_or_path_is_wrapped(word):
+    rows = plain(paint_burst([spoken(word)], 9, columns=60))
+    assert max(map(width, rows)) <= 60
+
+
+@pytest.mark.parametrize(
+    "form",
+    ["https://example.org/{}", "(example.org/{})", "C:\\Users\\{}", "'/home/{}'.", "~/{}", "../{}", "lab/{}.db,"],
+)
+def test_long_link_or_path_in_a_message_stays_in_one_piece(form):
+    copied = form.format("0123456789" * 9)
     rows = plain(paint_burst([spoken(f"see {copied} now")], 9, columns=60))
     assert [row.strip() for row in rows[1:]] == [f"│ {copied}", "│ now"]
 

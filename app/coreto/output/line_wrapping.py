@@ -44,7 +44,17 @@ _COMMAND = (
 )
 _WORDS = re.compile(r"[^ ]+ *| +")
 _WORDS_AND_COMMANDS = re.compile(rf"(?P<command>{_COMMAND}) *|{_WORDS.pattern}")
-_LINK_OR_PATH = re.compile(r"\S*(?:/|[A-Za-z]:\\)\S*")
+# A word that is kept on one line, like a command and with the same exception. Any other word may have a slash too.
+_LINK_OR_PATH = re.compile(
+    r"(?!.*[<→✓])(?:"
+    # https://example.org  C:\Users
+    r"\S*(?:://|[A-Za-z]:\\)"
+    # /home  (~/lab)  ../lab  --data=/srv  C:/Users  example.org/forms
+    r"|(?:[\w-]+=)?[(\[`'\"]*(?:~|\.\.?|[A-Za-z]:|(?:[\w-]+\.)+\w+(?::\d+)?)?/[\w.]"
+    # lab/server.db
+    r"|[^\s/]+/\S*\.[A-Za-z]"
+    r")\S*"
+)
 _ROW_START = re.compile(r".*\S  +(?=\S)")
 """All of a row before its last column. Two or more spaces separate columns."""
 _ITEM_START = re.compile(r" *(?:(?:[^\w`/ ]|\d+[.)]) )?")
