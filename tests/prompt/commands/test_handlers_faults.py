@@ -1,5 +1,7 @@
 """What is asked of the cluster by commands that break it."""
 
+from contextlib import suppress
+
 import pytest
 
 from coreto.faults.active import FaultsInForce, RoleState
@@ -37,6 +39,18 @@ def test_each_fault_command_sends_the_right_request(session, control, line, requ
     result = execute(session, line)
     assert isinstance(result, Done)
     assert control.asked == [request_]
+
+
+@pytest.mark.parametrize(("cure", "is_ended"), [("/restart s1", True), ("/restart s1 --blnk", False)])
+def test_waiting_pause_is_reported_as_ended_only_by_a_cure_that_was_sent(session, control, monkeypatch, cure, is_ended):
+    def ask(request):
+        if isinstance(request, Pause):  # the cure is typed while the pause waits for its confirmation
+            with suppress(UsageError):
+                execute(session, cure)
+
+    monkeypatch.setattr(control, "ask", ask)
+    answer = "The pause of s1 was ended by a later command." if is_ended else Pause("s1").reply()
+    assert execute(session, "/pause s1") == Done(answer)
 
 
 def test_fault_between_roles_is_requested_and_active_faults_are_shown(session, control):
