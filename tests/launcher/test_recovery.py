@@ -1,12 +1,13 @@
 """Servers may be wiped only while they are stopped and a majority is left; only damaged ones count as lost."""
 
+import json
 import shutil
 from contextlib import closing
 
 import pytest
 
 from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderError, FolderLock
-from coreto.launcher.offline.backup import back_up, restore
+from coreto.launcher.offline.backup import FORMAT, back_up, read_manifest, restore
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, OfflineFolder
 from coreto.launcher.offline.reset import refuse_too_few
 from coreto.store.database import StoreError
@@ -89,3 +90,11 @@ def test_unreadable_backup_is_not_blamed_on_a_full_disk(data, tmp_path, kept):
         file.write_bytes(file.read_bytes()[kept]) if kept else file.unlink()
     with pytest.raises(FolderError, match="choose another backup"):
         restore(tmp_path / "backup", tmp_path / "new", lambda share: None)
+
+
+@pytest.mark.parametrize(("number", "cause"), [(FORMAT, "lists no server"), (FORMAT + 1, "newer version")])
+def test_backup_without_servers_is_refused_with_its_cause(tmp_path, number, cause):
+    manifest = {"format": number, "made": "", "cluster": "abc", "single": False, "servers": []}
+    (tmp_path / "backup.json").write_text(json.dumps(manifest))
+    with pytest.raises(FolderError, match=cause):
+        read_manifest(tmp_path)

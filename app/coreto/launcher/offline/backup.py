@@ -193,9 +193,13 @@ def read_manifest(source: Path) -> Manifest:
         raise FolderError(
             _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
         ) from None
-    if manifest.format > FORMAT or not manifest.servers:
+    if manifest.format > FORMAT:
         raise FolderError(
             _("The backup {folder} was made by a newer version: restore it with that version.", folder=source)
+        )
+    if not manifest.servers:
+        raise FolderError(
+            _("{file} is damaged: it lists no server. Restore another backup.", file=source / BACKUP_MANIFEST)
         )
     if any(Path(server.folder).name != server.folder for server in manifest.servers):  # a path could lead anywhere
         raise FolderError(
