@@ -68,6 +68,12 @@ def test_client_without_error_handling_is_reported_as_fragile(rule):
     assert failures("client", FRAGILE[rule]()) == {rule: "fragile"}
 
 
+@pytest.mark.parametrize("year", ["2025", "2026"])
+def test_advice_about_a_lost_reply_is_given_from_the_part_in_which_clients_publish(year):
+    results = [{v.rule: v.result for v in judged("client", FRAGILE["C13"](), year, part)} for part in (1, 2)]
+    assert [result.get("C13") for result in results] == [None, "fragile"]
+
+
 def test_client_that_retries_without_a_request_id_is_reported_as_fragile():
     exchange = each(GOOD, lambda fields: fields["data"].pop("id", None))
     assert failures("client", exchange) == {"C14": "fragile"}

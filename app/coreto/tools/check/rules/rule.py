@@ -72,7 +72,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
 
     # For programs.
     advice_for: str = ""
-    """For advice: it is given only if the edition has this demand, without which the situation never arises."""
+    """For advice: it is given if the edition has this demand, even if that edition lacks one of the `needs`."""
     required_action: str = ""
     """The name of a `CheckerAction`; if the record has no such action, the rule cannot be judged."""
     unseen_reason: str = N_("The situation that this rule is about never occurred.")
@@ -131,13 +131,12 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
 
 
 def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
-    """Return the rules that have a demand in this edition, and the advice whose `needs` are all among the returned
-    rules. `rules` must have each rule after those that it needs."""
+    """Return the rules that have a demand in this edition, and the advice whose `advice_for` is such a demand. Advice
+    without one is returned if all its `needs` are. `rules` must have each rule after those that it needs."""
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
-        is_advice = (
-            not rule.demands and applicable.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
-        )
+        has_occasion = rule.advice_for in edition.demands if rule.advice_for else applicable.keys() >= set(rule.needs)
+        is_advice = not rule.demands and has_occasion
         if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.excluded_by_demand not in edition.demands:
             applicable[rule.number] = rule
     return list(applicable.values())
