@@ -274,6 +274,7 @@ class ChatSession:
         for conversation in self.known_names.joined:
             self.leave(conversation)
         self.unread_counts.clear()
+        self.unconfirmed_text = ""
         self.user = ""
 
     def enter(self, conversation: str, limit: int) -> Scan[HistoryRow]:

@@ -137,14 +137,15 @@ def test_last_line_offers_the_word_that_shows_a_person_what_a_pipe_gets(session,
     assert render(for_person(execute(session, f"/why {question} {word}"))) == render(result)
 
 
-def test_why_last_does_not_quote_the_refused_message_of_the_previous_user(session, control, chat):
+@pytest.mark.parametrize("leaving", ["/login bia", "/logout"])
+def test_why_last_does_not_quote_the_refused_message_of_the_previous_user(session, control, chat, leaving):
     execute(session, "/login ana")
     execute(session, "/join geral")
     chat.failure = RefusedError("No majority.", "no_quorum")
     with pytest.raises(RefusedError):
         execute(session, "a secret")
     chat.failure = None
-    execute(session, "/login bia")
+    execute(session, leaving)
     with pytest.raises(ChatError) as refusal:
         execute(session, "/why last")
     assert "secret" not in str(refusal.value)
