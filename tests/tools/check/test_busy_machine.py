@@ -4,8 +4,10 @@ import itertools
 import os
 import struct
 import sys
+import threading
 import time
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -13,13 +15,16 @@ import zmq
 from coreto.teaching.scenarios.stage import StallMeter
 from coreto.tools.check.program_record import Exited, ProgramMessage, ProgramRecord
 from coreto.tools.check.programs.cpu_deadlines import CpuDeadline, TooSlowError
-from coreto.tools.check.programs.limits import process_table
+from coreto.tools.check.programs.limits import ProgramLimits, process_table
 from coreto.tools.check.programs.network import CheckNetwork, TcpSegment
+from coreto.tools.check.programs.program import Launch, Program
 from coreto.tools.check.programs.recorder import CheckRecorder, StuckError
 from coreto.tools.check.programs.report import RULES, CheckJob, Recipe
 from coreto.tools.check.programs.request_sender import RequestSender
+from coreto.tools.check.programs.sandbox import EnclosureError
 from coreto.tools.check.programs.server_calls import ProgramCaller
 from coreto.tools.check.programs.server_group_steps import GroupSteps
+from coreto.tools.check.programs.shell import CommandError
 from coreto.tools.check.programs.stand_ins import PacketSniffer
 from coreto.tools.check.programs.steps import TRIES, CheckStep, take_steps
 from coreto.tools.check.rules.judging import judge
@@ -170,3 +175,13 @@ def test_announcement_between_two_slow_kills_counts():
     )
     killed, told = GroupSteps(group, recorder, CheckJob("server", Recipe(("true",), ".")))._kill_and_listen([1, 3])
     assert (killed, [message.frames for message in told]) == (["s1", "s3"], [frames])
+
+
+@pytest.mark.parametrize(("failure", "raised"), [(OSError(), CommandError), (EnclosureError("No."), EnclosureError)])
+def test_program_that_cannot_be_started_leaves_no_thread(monkeypatch, tmp_path, failure, raised):
+    monkeypatch.setattr("coreto.tools.check.programs.program._start", Mock(side_effect=failure))
+    recorder, earlier_threads = CheckRecorder(StallMeter()), set(threading.enumerate())
+    with pytest.raises(raised):
+        Program("client", Launch(["client"], tmp_path, {}), ProgramLimits(), recorder)
+    wait_until(lambda: set(threading.enumerate()) <= earlier_threads, "the threads end")
+    assert recorder.snapshot().entries == ()

@@ -75,21 +75,26 @@ class Program:
         self._recorder = recorder
         self._was_stopped_by_checker = False
         """Whether the checker killed the program on purpose."""
+        self._has_started = False
+        self._is_start_over = threading.Event()
         # Both threads are started before the program, which may use up all the threads that the system allows.
-        self._has_started = threading.Event()
         self._tree = ProcessTree(limits, self._stop_for, lambda: recorder.machine_time)
         self._reader = threading.Thread(target=self._read, name=f"coreto-read-{name}", daemon=True)
         self._reader.start()
         try:
             self._process, self._input, self._output = in_own_thread(lambda: _start(launch, has_terminal=has_terminal))
+            self._has_started = True
         except (OSError, ValueError) as error:
-            self._tree.close()
             reason = error.strerror if isinstance(error, OSError) else error
             raise CommandError(
                 _("{program} cannot be started: {reason}", program=launch.command[0], reason=reason)
             ) from None
+        finally:
+            if not self._has_started:
+                self._tree.close()
+                self._is_start_over.set()  # lets `_read` end
         self._tree.follow(self._process)
-        self._has_started.set()
+        self._is_start_over.set()
 
     @property
     def pid(self) -> int:
@@ -167,7 +172,9 @@ class Program:
 
     def _read(self) -> None:
         """Record the program's output until it ends, and then its exit. The recorder sets the time of each entry."""
-        self._has_started.wait()
+        self._is_start_over.wait()
+        if not self._has_started:
+            return
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
         while raw := _read_some(self._output):
             text = without_escapes(decoder.decode(raw))
