@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
 import shutil
 import sys
@@ -64,6 +65,15 @@ def show_lines(lines: Iterable[str]) -> None:
     """Print the lines of a report, wrapped at the width of the terminal. A pipe gets them whole."""
     max_columns = columns(sys.stdout)
     write_lines(sys.stdout, [part for line in lines for part in fit_line(visible(line), max_columns)])
+
+
+def fits_screen(lines: Iterable[str]) -> bool:
+    """Whether these lines are all in view after `show_lines` and the shell's next prompt. In a pipe they always are."""
+    if not (max_columns := columns(sys.stdout)):
+        return True
+    parts = (part for line in lines for part in fit_line(visible(line), max_columns))
+    # The terminal folds a command that is wider than itself.
+    return sum(math.ceil(width(part) / max_columns) or 1 for part in parts) < shutil.get_terminal_size().lines
 
 
 def show_data(data: Mapping[str, object]) -> None:

@@ -9,6 +9,7 @@ from coreto.cli.teaching.simulate import run_simulate
 from coreto.simulator.run import SeedReport
 from coreto.texts import activate
 from tests.cli.fake_terminal import Terminal
+from tests.support.exercises import solution_text
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -127,3 +128,18 @@ def test_invalid_replay_file_gives_an_error_in_json(tmp_path, content):
     error = json.loads(finished.stdout)
     assert str(file) in error["error"]
     assert error["status"] == 2
+
+
+def test_verdict_and_story_of_a_failed_exercise_stay_on_a_small_screen(monkeypatch, tmp_path):
+    unstored = {'= message["entries"]\n            self.store(log=self.log)': '= message["entries"]'}
+    (tmp_path / "chat.py").write_text(solution_text("replicated-chat", unstored), "utf-8")
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("LINES", "21")
+    monkeypatch.setattr("sys.stdout", terminal := Terminal())
+    assert run_simulate(parse(["simulate", "chat.py", "--level", "3", "--seeds", "1", "--jobs", "1"])) == 1
+    lines = terminal.getvalue().splitlines()
+    verdict, screen = lines[2], lines[-20:]  # the shell's prompt takes the last row
+    assert "line 1" in verdict
+    assert verdict in screen
+    assert any("what happened" in line for line in screen)
+    assert any("--page failure.html" in line for line in lines)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.cli.printing import CountingLine, columns, say, show_data, show_lines
+from coreto.cli.printing import CountingLine, columns, fits_screen, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
@@ -178,26 +178,30 @@ class _Session:
         if self._exercise is not None:
             _print("")
         verdict = [*self._place_of(failure), *_wrap(failure.sentence)]
-        _print(*verdict)
-        if self._steps:
-            self._print_diagram(verdict)
+        commands = self._next_commands()
+        if not self._steps:
+            _print(*verdict, *commands)
+            return
+        diagram = list(draw(self._steps, columns(sys.stdout), self._story))
+        opening = [*verdict, "", *diagram, "", *(line for sentence in self._notes for line in _wrap(sentence))]
+        story = ["", *draw_story(self._story, columns(sys.stdout))] if self._story else []
+        is_long = len(diagram) > SHORT_DIAGRAM_LINES
+        ending = [*story, "", *commands] if story or is_long else commands
+        if not fits_screen([*(verdict if is_long else opening), *ending]):
+            _print(*opening, "", *commands, *story, "", *verdict)  # what matters most comes last, to stay in view
+        elif is_long:
+            _print(*opening, "", *verdict, *ending)
+        else:
+            _print(*opening, *ending)
+
+    def _next_commands(self) -> list[str]:
+        lines = []
         if self._failed_seed is not None and not self._is_debugging:
-            _print(_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command())
+            lines += [_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command()]
         if self._steps and self._options.page is None:
             page_command = self._repeat_command("--page", "failure.html")
-            _print(_("To see every variable after each of these steps:"), "  " + page_command)
-
-    def _print_diagram(self, verdict: list[str]) -> None:
-        diagram = list(draw(self._steps, columns(sys.stdout), self._story))
-        _print("", *diagram, "")
-        for sentence in self._notes:
-            _print(*_wrap(sentence))
-        if len(diagram) > SHORT_DIAGRAM_LINES:
-            _print("", *verdict)
-        if self._story:
-            _print("", *draw_story(self._story, columns(sys.stdout)))
-        if self._story or len(diagram) > SHORT_DIAGRAM_LINES:
-            _print("")
+            lines += [_("To see every variable after each of these steps:"), "  " + page_command]
+        return lines
 
     def as_data(self) -> dict[str, object]:
         failure_data = None
