@@ -22,6 +22,7 @@ from coreto.prompt.cluster.state import ClusterView, view_of
 from coreto.prompt.cluster.tables import member_rows, removal_result, risk_of, server_rows, status_facts
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
+from coreto.texts import activate
 from tests.support.observations import observed, viewed
 
 
@@ -153,6 +154,15 @@ def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped
     assert ("s2, s3 may be storing" in health.problems[-1]) == may_work
     assert any("may be storing" in problem for problem in health.problems) == may_work
     assert ("the others may be storing" in health.verdict) == may_work  # the table names them
+
+
+def test_status_speaks_of_an_only_voter_in_the_singular(request):
+    state = assess(observed(["s2"], voters=["s1"], coordinator=""))
+    activate("pt")
+    request.addfinalizer(lambda: activate("en"))
+    health = health_of(view_of(state))
+    assert "O único votante não responde. Se só a rede falhou, o outro lado pode" in health.verdict
+    assert "s1 pode estar" in health.problems[-1]
 
 
 @pytest.mark.parametrize("path", ["refuses", "unconfirmed"])

@@ -184,7 +184,13 @@ def _silent_majority_text(view: ClusterView, *, names_servers: bool) -> str:
     if not (names := ", ".join(view.state.silent_majority)):
         return ""
     if names_servers:
-        return _("If only the network has failed, {names} may be storing messages without the rest", names=names)
+        return plural(
+            len(view.state.silent_majority),
+            N_("If only the network has failed, {name} may be storing messages alone"),
+            N_("If only the network has failed, {names} may be storing messages without the rest"),
+            name=names,
+            names=names,
+        )
     return _("If only the network has failed, the others may be storing messages")
 
 

@@ -81,6 +81,8 @@ def _describe_spares(state: ClusterState) -> str:
 
 
 def _describe_minority(state: ClusterState) -> str:
+    if len(state.voters) == 1 and not state.contact_count:  # a learner has answered
+        return _("Its only voter does not answer.")
     if state.contact_count is None:
         template = N_("A majority is {majority} of {total} {servers}, but too few reach each other.")
     elif state.silent_majority:
