@@ -41,12 +41,15 @@ def test_each_fault_command_sends_the_right_request(session, control, line, requ
     assert control.asked == [request_]
 
 
-@pytest.mark.parametrize(("cure", "is_ended"), [("/restart s1", True), ("/restart s1 --blnk", False)])
+@pytest.mark.parametrize(
+    ("cure", "is_ended"), [("/restart s1", True), ("/restart s1 --blank-disk", True), ("/restart s1 --blnk", False)]
+)
 def test_waiting_pause_is_reported_as_ended_only_by_a_cure_that_was_sent(session, control, monkeypatch, cure, is_ended):
     def ask(request):
         if isinstance(request, Pause):  # the cure is typed while the pause waits for its confirmation
             with suppress(UsageError):
                 execute(session, cure)
+        return {}
 
     monkeypatch.setattr(control, "ask", ask)
     answer = "The pause of s1 was ended by a later command." if is_ended else Pause("s1").reply()

@@ -203,6 +203,7 @@ def _blank_disk(session: ChatSession, name: str) -> Done:
     if is_needed and (question := ask_before_blanking(session, name, f"/restart {name} {BLANK_FLAG}")):
         return question
     request = _parse_request(lambda: Restart.read(name, BLANK_FLAG))
+    session.resume_counts[name] += 1
     copy = control.ask(request).get("set_aside")
     session.refresh_faults()
     if not is_needed or not copy:
