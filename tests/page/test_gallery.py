@@ -58,6 +58,8 @@ def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(brow
         expect(page.locator(".health .line")).to_have_text("The chat works: 3 of 5 servers are a majority")
         page.click(".health")
         expect(page.locator(".verdict-details")).to_contain_text("s2 and s5 are cut off.")
+        details = page.locator(".verdict-details").bounding_box()
+        assert details["y"] + details["height"] <= page.locator("main").bounding_box()["y"]
         assert serious_accessibility_problems(page) == []
         page.click(".more-faults")
         expect(page.locator(".verdict-details")).to_have_count(0)

@@ -10,6 +10,7 @@ import { isCramped, lensSize, scrollsAsWhole } from "./lens-size.js";
 import { panels } from "./registry.js";
 import { isStale } from "./status.js";
 import { Timeline } from "./timeline.js";
+import { VerdictDetails } from "./verdict.js";
 import { currentTab } from "./walk.js";
 
 /** @param {import("./registry.js").Panel["place"]} place */
@@ -32,7 +33,7 @@ export function Layout() {
   return html`<div class="frame ${isStale() ? "stale" : ""}">
     <${Header} />
     <div class="middle">
-      <div class="band">${panelsAt("top")}</div>
+      <div class="band"><${VerdictDetails} />${panelsAt("top")}</div>
       <div class="columns">
         <${Lens} tab=${tab} />
         ${side.length > 0 && html`<aside class="side" tabindex="0">${side}</aside>`}

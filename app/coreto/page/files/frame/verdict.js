@@ -60,7 +60,13 @@ export function Verdict() {
   const pill = line
     ? html`<button class="pill health ${colour}" aria-expanded=${isOpen} onClick=${() => toggleUnfolded("verdict")}>${content}</button>`
     : html`<span class="pill health ${colour}">${content}</span>`;
-  const details = () => [line, ...verdictDetails()].map((sentence) => html`<p>${unbroken(sentence)}</p>`);
-  return html`<div class="verdict-line unfolds" ref=${ref} role="status">${condition && pill}
-    ${isOpen && html`<div class="card unfolded verdict-details" tabindex="0">${details()}</div>`}</div>`;
+  return html`<div class="verdict-line unfolds" ref=${ref} role="status">${condition && pill}</div>`;
+}
+
+/** They stand above the lens and not over it, because they name the servers that it draws. */
+export function VerdictDetails() {
+  const line = page.unfolded === "verdict" && verdictNow()?.line;
+  if (!line) return null;
+  const sentences = [line, ...verdictDetails()].map((sentence) => html`<p>${unbroken(sentence)}</p>`);
+  return html`<div class="card verdict-details unfolds" role="status" tabindex="0">${sentences}</div>`;
 }
