@@ -10,6 +10,12 @@ from tests.support.gallery import CLASSROOM, SCREENS, pictures, problems, record
 
 pytestmark = pytest.mark.timeout(300)
 FURTHER = pytest.mark.nightly("a further size or language; CI measures the classroom's")
+CHECK_WITH_A_BLANK_DISK = """() => {
+    const last = coreto.app.player.history.frames.at(-1);
+    const measured = structuredClone(coreto.page.state.measured);
+    measured.roles.s1.has_lost_disk = true;
+    coreto.app.link.onLine({ ...last, number: last.number + 1, told: [], measured });
+}"""
 
 
 @pytest.mark.parametrize(
@@ -50,6 +56,9 @@ def test_overview_keeps_the_places_in_a_partition_and_shows_a_refusal_without_gr
         go_to(moments, "five-no-majority")
         expect(page.locator(".bubble")).to_have_text(re.compile("A message was refused at"))
         expect(page.locator("main .ok:visible")).to_have_count(0)
+        expect(page.locator(".outcome")).to_have_text("Earlier messages stay on the disks.")
+        page.evaluate(CHECK_WITH_A_BLANK_DISK)
+        expect(page.locator(".outcome")).to_contain_text("of 5 disks")
 
 
 def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(browser):

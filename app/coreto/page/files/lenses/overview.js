@@ -138,10 +138,11 @@ function Picture() {
   // An earlier message keeps its ✓, but from the back of a room that would say that all is well.
   const isStopped = CONDITION_LOOKS[health(state).level][0] === "bad" && !followed;
   const isRefusing = isStopped && summaryOf(state).writes === "refused" && (standing?.verdict ?? "committed") === "committed";
+  const isKept = isRefusing && !servers(state).some(({ hasLostDisk }) => hasLostDisk);
   return html`<div class="card journey ${isStopped ? "stopped" : ""}">
     ${isRefusing ? html`<${Refusal} since=${write?.added ?? 0} />` : html`<${Bubble} standing=${standing} />`}
     <${Machines} standing=${standing} />
-    <div class="headline">${standing && (isRefusing ? html`<p class="outcome soft">${words.kept}</p>` : html`<${Outcome} standing=${standing} />`)}
+    <div class="headline">${standing && (isKept ? html`<p class="outcome soft">${words.kept}</p>` : html`<${Outcome} standing=${standing} />`)}
       <${SeeHow} />${!hasFirstSteps() && html`<${NextButton} begin=${words.follow} />`}</div>
   </div>`;
 }
