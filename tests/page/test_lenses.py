@@ -291,6 +291,15 @@ def test_election_without_a_majority_ends_with_that_conclusion(browser, tmp_path
 # Log.
 
 
+def test_large_letters_enlarge_the_lanes(browser, tmp_path):
+    events, _ = scripted(5, "crash s5", "run 3")
+    with tab(browser, exported(events, tmp_path)) as page:
+        go_to_end(page)
+        press(page, "l", "f")
+        expect(page.locator(".large .paper")).to_be_visible()
+        assert page.locator(".paper svg").evaluate("(svg) => svg.getScreenCTM().a") > 1.4
+
+
 def disks_of(stage):
     return {
         name: {at: batch.epoch.counter for batch in server.disk.batches for at in range(batch.first, batch.last + 1)}

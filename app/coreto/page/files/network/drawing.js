@@ -95,7 +95,7 @@ export function Drawing() {
   const picture = useMemo(() => {
     if (!svg) return null;
     const { box, marks } = marksOf(svg);
-    return html`<div class="paper"><img src=${`data:image/svg+xml,${encodeURIComponent(svg)}`} alt=${words.views[page.networkView]} />
+    return html`<div class="paper ${page.networkView}-paper" style=${{ "--units": box?.split(" ")[2] ?? "0" }}><img src=${`data:image/svg+xml,${encodeURIComponent(svg)}`} alt=${words.views[page.networkView]} />
       <svg viewBox=${box}>${marks.map((mark) => {
         const act = { role: "button", tabindex: "0", "aria-label": mark.words, onClick: () => setAsked({ title: mark.words, lines: neighboursOf(mark, marks) }) };
         return mark.points ? html`<polyline ...${act} points=${mark.points} />` : html`<circle ...${act} cx=${mark.x} cy=${mark.y} r=${Math.max(8, mark.radius)} />`;
