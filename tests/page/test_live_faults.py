@@ -34,7 +34,11 @@ def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
     press(page, "e")
     cluster.run("/partition s2 -> s1")
     expect(page.locator(".exchange").first).to_have_text("s2 → s1: ✂ cut")
+    press(page, "s")
+    cluster.run("/partition s2 -> s3")
+    expect(page.locator(".stage .broken text")).to_have_text(["✕ s2 → s1", "✕ s2 → s3"])
     cluster.run("/heal")
+    expect(page.locator(".fault")).to_have_count(0)
     cluster.run("/drop s2 s1 30%")
     expect(page.locator(".fault")).to_have_attribute(
         "title", re.compile("from s1 to s2 are being lost, and vice versa")

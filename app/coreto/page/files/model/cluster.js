@@ -34,6 +34,9 @@ export const isPresent = ({ life }) => life === "up";
 /** @param {State} state @param {string} one @param {string} other */
 export const isCut = (state, one, other) => isBlocked(state, one, other) || isBlocked(state, other, one);
 
+/** @param {State} state @param {string} one @param {string} other */
+export const isCutOneWay = (state, one, other) => isBlocked(state, one, other) !== isBlocked(state, other, one);
+
 /** "s1 ↔ s2", or the one direction that is cut. @param {State} state @param {string} one @param {string} other */
 export function cutName(state, one, other) {
   if (!isBlocked(state, one, other)) return `${other} → ${one}`;

@@ -11,7 +11,7 @@ import { isCramped } from "../frame/lens-size.js";
 import { panels } from "../frame/registry.js";
 import { Host, lookOf, partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { summarySentence } from "../frame/status.js";
-import { faultsInForce, servers } from "../model/cluster.js";
+import { cutName, faultsInForce, isCutOneWay, servers } from "../model/cluster.js";
 import { partitionOf } from "../model/health.js";
 import { hasSeveralMachines } from "../model/machines.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
@@ -85,8 +85,9 @@ function Lines({ plan, cut }) {
       const corners = cornersOf(plan, ends);
       const [from, to] = corners.slice(Math.floor(corners.length / 2) - 1);
       const isFew = plan.boxes.size <= 9 && state.source.hasFixedRoles;
+      const cutText = isCutOneWay(state, ends[0], ends[1]) ? `✕ ${cutName(state, ends[0], ends[1])}` : isFew ? words.cut : "";
       // Rates come with the heartbeats: they count the checks' requests too, which an idle chat never sent.
-      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 && ends.every(isThere) ? words.lost(Math.round(lost)) : rate >= 1 && isFew && stageChoices.hasPlumbing ? `${Math.round(rate)}/s` : "";
+      const text = isCut ? cutText : lost >= 1 && ends.every(isThere) ? words.lost(Math.round(lost)) : rate >= 1 && isFew && stageChoices.hasPlumbing ? `${Math.round(rate)}/s` : "";
       const path = to && `M${corners.join("L")}`;
       const label = path && text && labelBox(from, to, widthOf(text, 650), taken);
       if (label) taken.push(label);
