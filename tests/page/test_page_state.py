@@ -20,6 +20,7 @@ from coreto.texts import LANGUAGES, speaking
 from coreto.views.why import why_coordinator
 from tests.support.javascript import JavaScriptFunction
 from tests.support.journals import real
+from tests.support.lenses import scripted
 from tests.support.observations import observed
 
 pytestmark = pytest.mark.processes
@@ -97,6 +98,13 @@ def test_page_shows_that_no_side_of_a_partition_has_a_majority():
     assert page["quorum"] == {"voters": 3, "together": 1, "enough": False}
     assert page["health"] == "refused"
     assert page["faults"] == ["cut"] * 3
+
+
+def test_journal_of_one_server_does_not_say_that_the_chat_has_stopped():
+    events, _stage = scripted(3)
+    page = folded([event for event in events if event.lane == "s3"])
+    assert page["headline"]["en"] == "It is not known whether the chat works. s3 coordinates."
+    assert (page["health"], page["quorum"]["together"]) == ("unknown", None)
 
 
 def reign(name, epoch, time):

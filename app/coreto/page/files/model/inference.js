@@ -69,7 +69,10 @@ function contactsOf(state) {
  * @returns {Summary["writes"]}
  */
 function writesOf(state, group, isLed) {
-  if (group.length < majorityOf(votersOf(state).length)) return "refused";
+  const voters = votersOf(state);
+  const unrecorded = state.measured ? [] : voters.filter((name) => !state.roles[name]); // in a journal of one machine
+  if (group.length + unrecorded.length < majorityOf(voters.length)) return "refused";
+  if (group.length < majorityOf(voters.length)) return "unknown";
   const { writes: checked = "stored", silent_roles: silentRoles = [] } = state.measured ?? {};
   if (checked === "slow") return checked;
   if (!isLed) return checked === "unknown" ? checked : "waiting";
@@ -101,11 +104,12 @@ export function inferSummary(state) {
   const isHealthy = !hasFault(state) && group.length === voters.length;
   /** @type {Record<string, Summary["condition"]>} */
   const conditions = { stored: isHealthy ? "healthy" : "degraded", slow: "degraded", waiting: "electing" };
+  const isUncounted = state.measured ? writes === "refused" && state.measured.reachable === null : writes === "unknown";
   return {
     writes,
     condition: conditions[writes] ?? writes,
     group,
-    contactCount: writes === "refused" && state.measured?.reachable === null ? null : group.length,
+    contactCount: isUncounted ? null : group.length,
     sides,
     cutOff: sides.length > 1 ? minorities.flat().filter(isParted) : [],
     isSeenFromHere:
