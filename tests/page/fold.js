@@ -1,7 +1,7 @@
 // What the page computes from frames.
 
 import { page } from "../../app/coreto/page/files/frame/app.js";
-import { statusSentence } from "../../app/coreto/page/files/frame/status.js";
+import { summarySentence, verdictDetails } from "../../app/coreto/page/files/frame/status.js";
 import { storyAt } from "../../app/coreto/page/files/model/election.js";
 import { faultsInForce, servers } from "../../app/coreto/page/files/model/cluster.js";
 import { health, quorum } from "../../app/coreto/page/files/model/health.js";
@@ -25,7 +25,7 @@ export default function shownAfter(frames) {
 
   function headline(lang) {
     setLanguage(lang);
-    return [lang, statusSentence()];
+    return [lang, [summarySentence(), ...verdictDetails()].join(" ")];
   }
 
   return {

@@ -53,7 +53,3 @@ export function verdictDetails() {
   const { margin, details } = verdictOf(state);
   return [margin, coordinatorSentence(summary), ...absences, ...details].filter(Boolean);
 }
-
-export const detailSentences = () => verdictDetails().join(" ");
-
-export const statusSentence = () => `${summarySentence()} ${detailSentences()}`.trim();

@@ -17,8 +17,6 @@ export function offeredTabs() {
 /** The chosen tab, or the first one that this journal has data for. */
 export const currentTab = () => offeredTabs().find((tab) => tab.name === page.tab) ?? offeredTabs()[0];
 
-export const isWalking = () => page.walk !== null;
-
 /** The step that is shown, or undefined. */
 export const currentStep = () => page.walk?.steps[page.walk.place];
 
