@@ -29,10 +29,9 @@ def main() -> None:
     tap.finish()
     with tempfile.TemporaryDirectory() as folder, chromium() as browser:
         address = exported(events, Path(folder), "chat")
-        with tab(browser, address) as page:
-            page.wait_for_selector(".tap-findings li")
-            for lang in ("pt", "en"):
-                page.locator(".choices button", has_text=lang.upper()).dispatch_event("click")
+        for lang in ("pt", "en"):
+            with tab(browser, address, locale=lang) as page:
+                page.wait_for_selector(".tap-findings li")
                 page.screenshot(path=DOCS / f"tap.{lang}.png")
 
 
