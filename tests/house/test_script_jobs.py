@@ -64,7 +64,7 @@ RUN_ELSEWHERE = {
     "lint": "scripts/test",
     "mishaps": "tests/networks/test_mishaps.py",
     "races": ".ci/run",
-    "screenshot": "tests/packaging/test_screenshot.py",
+    "screenshot": "tests/packaging/test_programs.py",
     "soak": "tests/faults/test_soak.py",
     "test": ".ci/run",
 }

@@ -48,7 +48,10 @@ def wheel(tree: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 @machine_network()
 def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The results of scripts/build, which tries each. DIST=FOLDER takes those of an earlier build."""
+    """The results of scripts/build, which tries each. DIST=FOLDER takes those of an earlier build.
+
+    Use it only in test_programs.py. Another file may go to another worker, whose build would delete this one's files.
+    """
     if earlier := os.environ.get("DIST"):
         return Path(earlier).resolve()
     place = tmp_path_factory.mktemp("dist")

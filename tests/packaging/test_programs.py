@@ -187,6 +187,19 @@ def test_browser_does_not_inherit_the_packaged_libraries(programs, settings, tmp
     assert noted.read_text().startswith("/opt/own http://")
 
 
+@pytest.mark.nightly("installs a desktop")
+def test_screenshot_script_double_clicks_the_program_and_shows_a_start_and_a_refused_start(tree, dist, tmp_path):
+    checkout = tmp_path / "checkout"
+    shutil.copytree(tree / "scripts", checkout / "scripts")
+    shutil.copytree(dist, checkout / "dist")
+    with machine_network():
+        subprocess.run([checkout / "scripts/screenshot", tmp_path], env=environment(), check=True, timeout=900)
+    started, error = ((tmp_path / name).read_bytes() for name in ("started.png", "error.png"))
+    assert started.startswith(b"\x89PNG")
+    assert error.startswith(b"\x89PNG")
+    assert started != error
+
+
 # A program that is moved while it runs.
 
 
