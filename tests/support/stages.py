@@ -59,7 +59,10 @@ def run_stages(arguments, plan):
         workers = worker_count(group)
         print(f"Stage {group}, {workers or 1} at a time", flush=True)
         began = time.monotonic()
-        options = ["-n", str(workers), "--dist", "loadfile", "--no-loadscope-reorder", f"--stage={group}:{plan}"]
+        # The tests of a file share a cluster or a build, so one worker gets them all. Tests in containers share little,
+        # and are so few that a file which waits behind a long one would leave the other worker idle.
+        dealing = "worksteal" if group == "containers" else "loadfile"
+        options = ["-n", str(workers), "--dist", dealing, "--no-loadscope-reorder", f"--stage={group}:{plan}"]
         status = subprocess.run([sys.executable, "-m", "pytest", *options, *arguments], check=False).returncode
         outcomes[group] = status, time.monotonic() - began
         was_stopped = status not in (
