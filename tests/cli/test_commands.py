@@ -61,6 +61,7 @@ def test_the_schema_describes_every_family_of_messages(document):
         assert document[family]
 
 
+@pytest.mark.nightly("simulates two clusters; CI runs the command for one seed")
 def test_simulation_prints_its_seeds_and_then_its_results():
     finished = run("simulate", "--seeds", "0-1", "--servers", "3", "--lang", "en", seconds=60.0)
     assert (finished.returncode, finished.stderr) == (0, "")

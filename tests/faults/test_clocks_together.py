@@ -50,6 +50,7 @@ def test_drifting_clocks_agree_for_a_minute(skewed: Skewed):
     stay_together(skewed, MINUTE)
 
 
+@pytest.mark.nightly("waits for eight rounds; CI has a liar in the simulator and in a scenario")
 @pytest.mark.timeout(300)
 def test_wrong_clock_is_reported_and_the_others_agree(skewed: Skewed):
     """The clock is set wrong again after each correction."""

@@ -134,6 +134,7 @@ def test_line_across_the_stage_cuts_the_network_and_a_role_has_a_menu(page):
     expect(page.locator(".about")).to_be_visible()
 
 
+@pytest.mark.nightly("a second lesson in the browser; CI takes one to its end")
 def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is_stuck(page):
     press(page, "g")
     page.click("[data-lesson=two-coordinators] summary")

@@ -115,6 +115,7 @@ def test_results_and_decisions_need_the_key_and_our_own_page(tmp_path):
         assert status("/decide", ours) == 200
 
 
+@pytest.mark.nightly("a second journey of the teacher; CI has her decisions, and her corrections without a browser")
 def test_misread_protobuf_election_is_corrected_with_a_click_on_its_question(browser, tmp_path):
     out = misread_class(tmp_path / "out")
     with closing(browser.new_page(viewport=LAPTOP)) as page, deciding(out) as address:
