@@ -140,7 +140,7 @@ class LoggedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The Lamport value of the entry."""
     kind: str
     """noop, config, or the kind of the command; a `place` that joins or leaves a channel is `join` or `leave`.
-    A request that an earlier entry has too is a `repeat`."""
+    A request that an earlier entry has too is a `repeat`, unless that entry was refused."""
     user: str = ""
     topic: str = ""
     """The channel, or the receiver of a direct message. For a `repeat`, the index of the earlier entry."""

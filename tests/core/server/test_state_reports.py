@@ -1,7 +1,10 @@
 """What a server reports about its log, for the page."""
 
+import pytest
+
 from coreto.core.server.state_reports import ENTRIES_MAX, REPORT_BURST
-from coreto.journal.traffic_events import LogChanged
+from coreto.journal.events import Applied, Sent
+from coreto.journal.traffic_events import CLIENTS, LogChanged
 from tests.support.lenses import scripted
 
 
@@ -46,3 +49,22 @@ def test_change_of_the_voters_is_reported_as_an_entry_without_a_user():
     events, _ = scripted(3, "remove s1", "run 1")
     entries = [report.entries for report in reports_of("s3", events) if report.entries][-1]
     assert (entries[-1].kind, entries[-1].user) == ("config", "")
+
+
+@pytest.mark.parametrize("delay", [[], ["hold s3 s1"]], ids=["in step", "one follower late"])
+def test_retry_of_a_refused_write_is_no_repeat_but_a_retry_of_its_success_is(delay):
+    write = ["publish ana geral oi id same", "run 0.1"]
+    attempts = [*write, "channel ana geral", "run 0.1", *write, *write]
+    events, _ = scripted(3, "login ana", "run 0.2", *delay, *attempts, "release", "run 1")
+    for name in ("s1", "s2", "s3"):
+        report = [report for report in reports_of(name, events) if report.entries][-1]
+        assert [entry.kind for entry in report.entries[-4:]] == ["publish", "channel", "publish", "repeat"]
+        assert report.entries[-1].topic == str(report.last - 1)
+
+
+def test_journal_has_the_commit_before_a_reply_that_bypasses_the_broker():
+    events, _ = scripted(3, "login ana at s3", "run 0.2")
+    own_events = [event for event in events if event.lane == "s3"]
+    (reply,) = [event for event in own_events if isinstance(event, Sent) and event.peer == CLIENTS]
+    commit = [event for event in own_events if isinstance(event, Applied)][-1]
+    assert own_events.index(commit) < own_events.index(reply)

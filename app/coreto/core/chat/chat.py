@@ -96,6 +96,10 @@ class Chat:
         """Whether the log would answer this command with the outcome of an earlier copy, or of a successful attempt."""
         return self._deduplicator.has_outcome(command, self.applied)
 
+    def index_of_success(self, command: Command) -> int | None:
+        """Return the log index at which an attempt with this command's `id` and content has succeeded, if one has."""
+        return self._deduplicator.index_of_success(command, self.applied)
+
     def messages_key(self, topic: str) -> str:
         """Return the key under which the messages in a channel or to a user are stored."""
         row = self.tables.get("channels", (topic,))

@@ -99,6 +99,11 @@ class Deduplicator:
         earlier = self._find_earlier_attempt(applied, command, content_digest(command))
         return earlier is not None and earlier.outcome.code == "ok"
 
+    def index_of_success(self, command: Command, applied: int) -> int | None:
+        """Return the log index at which an attempt with this command's `id` and content has succeeded, if one has."""
+        earlier = self._find_earlier_attempt(applied, command, content_digest(command))
+        return earlier.outcome.position if earlier is not None and earlier.outcome.code == "ok" else None
+
     def _advance_session(self, session_id: int, old_first: int, new_first: int, index: int) -> None:
         """Record the use of a session. If its `first_unanswered` has risen, delete the outcomes below it."""
         if new_first <= old_first:

@@ -83,6 +83,7 @@ class Applier:
             self._hashes.record(index, chat.digest)
             if reports.is_detailed:
                 reports.applied(index, chat.digest, entry)
+        reports.flush()  # a direct reply leaves at once, and the journal must show the commit before it
         return applied
 
     def _answer(self, applied: list[AppliedEntry]) -> None:

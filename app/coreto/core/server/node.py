@@ -172,7 +172,7 @@ class Node:
         self._peer_memory = PeerMemory(stored.peer_memory)
         self._handshake = HelloHandshake(context, self._peer_memory, self._addresses, nonce, stored.promised)
         self._message_filter = MessageFilter(context, self._handshake)
-        self._state_reports = StateReports(context, replica, election, environment.address)
+        self._state_reports = StateReports(context, replica, election, environment.address, self.chat)
 
     def _create_storage_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
         """Create the components that index, copy, compare and store the tables."""

@@ -9,6 +9,7 @@ import math
 from collections import deque
 from typing import NamedTuple
 
+from coreto.core.chat.chat import Chat
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.replica import Replica
@@ -35,8 +36,11 @@ class _TimerReport(NamedTuple):
 class StateReports:
     """Compares a server's log and timer with its previous reports."""
 
-    def __init__(self, context: Context, replica: Replica, election: Election, address: str) -> None:
+    def __init__(
+        self, context: Context, replica: Replica, election: Election, address: str, chat: Chat | None = None
+    ) -> None:
         self.address = address
+        self._chat = chat
         self._name = context.identity.name
         self._log = context.log
         self._outbox = context.outbox
@@ -62,6 +66,9 @@ class StateReports:
         has_changed = has_grown or indexes != self._reported_indexes
         if not has_changed or not self._take_token(now):
             return
+        entries = self._read_entries() if has_grown else ()
+        if self._last != log.last:  # the rest can be read once the committed entries are applied
+            return
         self._reported_indexes = indexes
         self._outbox.report(
             LogChanged(
@@ -70,7 +77,7 @@ class StateReports:
                 last=log.last.index,
                 durable=log.durable_index,
                 commit=self._replica.commit_index,
-                entries=self._read_entries() if has_grown else (),
+                entries=entries,
                 voters=tuple(voter.name for voter in log.config.voters) if has_grown else (),
             )
         )
@@ -84,38 +91,51 @@ class StateReports:
         return True
 
     def _read_entries(self) -> tuple[LoggedEntry, ...]:
-        """Return the last entries of the log. Read only those that are new since the previous call."""
+        """Return the last entries of the log. Read only those that are new since the previous call, and stop
+        before one that may or may not be a repeat."""
         log = self._log
         first = max(1, log.last.index - ENTRIES_MAX + 1)
         if self._last.index >= first and log.matches(self._last):
             first = self._last.index + 1
         else:
             self._entries.clear()
+            self._last = POSITION_ZERO
         for index, entry in log.entries(first, log.last.index):
             position = log.position_at(index)
             epoch = position.epoch
             owner = log.name_of(epoch.replica)
             kind, user, topic = _describe(entry)
-            if (first_index := self._first_index_of(entry, position)) != index:
-                kind, user, topic = (
-                    "repeat",
-                    "" if kind == "message" else user,
-                    str(first_index),
-                )  # a direct one is private
+            first_index = self._first_index_of(entry, position)
+            if first_index is None:
+                return tuple(self._entries)
+            if first_index != index:
+                user = "" if kind == "message" else user  # a direct one is private
+                kind, topic = "repeat", str(first_index)
             time = round(entry.time, 3)
             self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, kind, user, topic, time))
+            self._last = position
         self._last = log.last
         return tuple(self._entries)
 
-    def _first_index_of(self, entry: Entry, position: Position) -> int:
-        """Return the index at which this log first has the request of the entry at `position`."""
+    def _first_index_of(self, entry: Entry, position: Position) -> int | None:
+        """Return the index at which this log first has the request of the entry at `position`.
+
+        A refused attempt does not count, because its retry is executed. So return None while the earlier attempt is
+        committed, but not yet applied here: its client may have the refusal already.
+        """
         body = entry.body
         if not isinstance(body, Command) or body.kind in ("open", "place") or not (body.id or body.key.is_from_broker):
             return position.index
         request = hash((body.id or body.key[:2], body.kind, body.user, body.target, body.text))
         first = self._first_positions.get(request)
         if first is not None and first.index <= position.index and self._log.matches(first):
-            return first.index
+            may_be_refused = bool(body.id) and first.index <= self._replica.commit_index
+            if self._chat is None or not may_be_refused:
+                return first.index
+            if first.index > self._chat.applied:
+                return None
+            if (success_index := self._chat.index_of_success(body)) is not None:
+                return min(success_index, position.index)
         self._first_positions[request] = position
         if len(self._first_positions) > REQUESTS_MAX:
             del self._first_positions[next(iter(self._first_positions))]
