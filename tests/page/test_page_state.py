@@ -177,6 +177,8 @@ def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopp
         ([fault("kill", "s3", 2.0)], {"states": {"s3": "killed"}}),
         ([fault("kill", name, 2.0) for name in ("s1", "s2")], {"states": {"s1": "killed", "s2": "killed"}}),
         ([fault("kill", "broker", 2.0)], {"states": {"broker": "killed"}}),
+        ([fault("kill", "proxy", 2.0)], {"states": {"proxy": "killed"}}),
+        ([fault("cut", "proxy", 2.0, "s3")], {"states": {"s3": "running"}, "cuts": (("s3", "proxy"),)}),
         ([fault("cut", "s3", 2.0, "broker")], {"states": {}, "cuts": (("broker", "s3"),)}),
     ],
 )

@@ -102,7 +102,13 @@ def _works_alone(truth, subject):
     return _works(truth, subject, 1, 1)
 
 
-@claim("The chat works only for Coreto's own clients", "The chat fails through the broker")
+@claim("The chat works only for Coreto's own clients")
+def _works_for_own_clients(truth, _subject):
+    lacks_proxy = "proxy" not in truth.reachable or truth.is_cut(truth.coordinator, "proxy")
+    return _broker_fails(truth) or (bool(truth.coordinator) and lacks_proxy)
+
+
+@claim("The chat fails through the broker")
 def _broker_fails(truth, _subject=""):
     return bool(truth.coordinator) and (truth.is_stored is False or not truth.can_know)
 

@@ -196,6 +196,12 @@ class ClusterState(msgspec.Struct, frozen=True):
                 return writes
 
     @property
+    def loses_publications(self) -> bool:
+        """Whether the coordinator's publications are known not to get through the proxy. Only Coreto's own clients
+        then get new messages, because they also ask the servers."""
+        return self.has_proxy is False or self.coordinator in self.cut_from_proxy
+
+    @property
     def is_refusing(self) -> bool:
         """Whether every voter that answers has noticed that there is no majority, so that none holds a write."""
         statuses = [status for name, status in self.statuses.items() if name in self.voters]

@@ -19,11 +19,11 @@ def line_of(state: ClusterState) -> str:
     """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
     that no check describes, as in a recording."""
     match state.writes:
-        case "stored":
+        case "stored" if not state.loses_publications:
             return _describe_majority(state)
         case "slow":
             return _("The chat stalls: every majority has a slow disk.")
-        case "unsent":
+        case "stored" | "unsent":
             return _("The chat works only for Coreto's own clients.")
         case "misrouted":
             return _("The chat fails through the broker.")
@@ -37,7 +37,7 @@ def line_of(state: ClusterState) -> str:
 
 def margin_of(state: ClusterState) -> str:
     """Say how many more failures the chat survives, or what a majority lacks. Empty if neither applies."""
-    if state.writes == "stored":
+    if state.writes == "stored" and not state.loses_publications:
         return _describe_spares(state)
     return _describe_minority(state) if state.service == "no_quorum" else ""
 

@@ -4,6 +4,7 @@ import { language } from "../texts/catalogue.js";
 import { summaryTexts } from "../texts/summary.js";
 import { servers, votersOf } from "../model/cluster.js";
 import { summaryOf } from "../model/health.js";
+import { losesPublications } from "../model/inference.js";
 import { isLearner } from "../model/machines.js";
 
 /** @typedef {import("../model/types.js").State} State */
@@ -13,6 +14,7 @@ function inferredLine(state) {
   const { writes, contactCount, isSeenFromHere } = summaryOf(state);
   const words = summaryTexts();
   if (writes === "stored") {
+    if (losesPublications(state)) return words.unsent;
     const hasLearners = servers(state).some(({ name }) => isLearner(state, name));
     return words.stored({ count: contactCount, total: votersOf(state).length, hasLearners });
   }

@@ -84,6 +84,14 @@ function writesOf(state, group, isLed) {
   return ["unsent", "misrouted"].includes(checked) && !silentRoles.includes("broker") ? checked : "stored";
 }
 
+/** Whether the coordinator's publications do not get through the proxy. @param {State} state */
+export function losesPublications(state) {
+  const { life = "up", contact = "" } = state.roles.proxy ?? {};
+  if (life !== "up" || contact) return true;
+  const { coordinator, measured } = state;
+  return isBlocked(state, coordinator, "proxy") || Boolean(measured?.cut_from_proxy.includes(coordinator));
+}
+
 /** Whether something is wrong besides a missing voter. Without checks, any fault may be that. @param {State} state */
 function hasFault({ measured, faults, roles }) {
   if (!measured) return Object.keys(faults).length > 0 || Object.values(roles).some(({ life }) => life !== "up");
