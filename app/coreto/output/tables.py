@@ -19,6 +19,8 @@ from coreto.texts import _
 GAP = "  "
 WRAP_WIDTH_MIN = 20
 """Minimum width into which a last cell or a description is wrapped."""
+HEADING_EVERY_ROWS = 20
+"""A diagram names its lanes at least this often. At its end, half as many rows count, because a legend follows."""
 PHRASE_WORDS_MIN = 3
 """A text with at least this many words is a phrase: as a value, it is understood without the heading of its column."""
 
@@ -112,8 +114,13 @@ def fact_lines(facts: Facts, line_width: int) -> list[str]:
 
 
 def drawing_lines(drawing: Drawing, line_width: int) -> list[str]:
-    """Return a diagram as lines of text, with each description to the right of the drawn part (the lanes)."""
+    """Return a diagram as lines of text, with each description to the right of the drawn part (the lanes).
+
+    In a terminal, which gives a `line_width`, a long diagram repeats the names of the lanes.
+    """
+    heading = [visible(line.lanes) for line in drawing.lines if line.is_heading] if line_width else []
     lines: list[str] = []
+    heading_row = 0
     for line in drawing.lines:
         lanes = visible(line.lanes)
         description = visible(line.description)
@@ -121,9 +128,12 @@ def drawing_lines(drawing: Drawing, line_width: int) -> list[str]:
         first, *others = (
             wrap_text(description, max_width) if line_width and max_width >= WRAP_WIDTH_MIN else [description]
         )
+        if len(lines) + len(others) - heading_row >= HEADING_EVERY_ROWS:
+            heading_row = len(lines)
+            lines += heading
         lines.append(f"{lanes}{GAP}{first}".rstrip())
         lines += [f"{visible(line.continuation)}{GAP}{other}".rstrip() for other in others]
-    return lines
+    return [*lines, *heading] if len(lines) - heading_row > HEADING_EVERY_ROWS // 2 else lines
 
 
 def padded(row: list[str], widths: list[int]) -> str:

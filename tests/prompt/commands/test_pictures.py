@@ -110,3 +110,12 @@ def test_diagram_command_gives_a_clear_error_if_the_journal_cannot_be_read(sessi
     session.control = None
     with pytest.raises(ChatError, match="cannot read the journal"):
         execute(session, "/diagram")
+
+
+def test_every_screen_of_a_long_diagram_names_the_lanes_and_a_pipe_gets_them_once(session, killed):
+    result = for_person(execute(session, "/diagram coordinator"))
+    names = result.lines[0].lanes
+    lines = render(result, columns=79)
+    assert len(lines) > 40
+    assert all(names in lines[top : top + 22] for top in range(len(lines) - 21))
+    assert render(result).count(names) == 1

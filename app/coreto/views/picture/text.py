@@ -59,6 +59,8 @@ class TextLine(msgspec.Struct, frozen=True):
     lanes: str
     description: str = ""
     continuation: str = ""
+    is_heading: bool = False
+    """Whether the line names the lanes."""
 
 
 def write_text(picture: Picture) -> list[TextLine]:
@@ -107,7 +109,8 @@ class _TextDiagram:
         lanes = self._picture.lanes
         names = [name[: self._lane_columns - 1] for name in lanes]
         if len(set(names)) == len(names):
-            return [TextLine(" " * MARGIN + "".join(name.center(self._lane_columns) for name in names).rstrip())]
+            centred_names = "".join(name.center(self._lane_columns) for name in names)
+            return [TextLine(" " * MARGIN + centred_names.rstrip(), is_heading=True)]
         # The names take turns on `line_count` lines, so each has the width of that many lanes.
         line_count = min(max(map(len, lanes)), NAME_MAX) // self._lane_columns + 1
         lines = [
@@ -115,7 +118,7 @@ class _TextDiagram:
         ]
         for number, name in enumerate(lanes):
             lines[number % line_count] += name[:NAME_MAX].ljust(line_count * self._lane_columns)
-        return [TextLine(line.rstrip()) for line in lines[: len(lanes)]]
+        return [TextLine(line.rstrip(), is_heading=True) for line in lines[: len(lanes)]]
 
     def _pause_and_notices(self, row: int) -> Iterator[TextLine]:
         pause = self._picture.rows[row].pause
@@ -197,7 +200,8 @@ class _TextDiagram:
         time_label = moment or f"+{self._picture.rows[row].time:.3f}"
         has_network_fault = any(band.lane < 0 and band.first <= row <= band.last for band in self._picture.bands)
         margin = f"{time_label:>{MARGIN - 2}}{NETWORK_FAULT if has_network_fault else ' '} "
-        return TextLine(margin + self._lanes(row, signs, arrow), description, " " * MARGIN + self._lanes(row, {}, None))
+        continuation = " " * MARGIN + self._lanes(row, signs={}, arrow=None)
+        return TextLine(margin + self._lanes(row, signs, arrow), description, continuation)
 
     def _lanes(self, row: int, signs: dict[int, str], arrow: Arrow | None) -> str:
         cells = [" "] * (self._lane_columns * len(self._picture.lanes))
