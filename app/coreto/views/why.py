@@ -120,9 +120,11 @@ def latest_election(events: Sequence[Event]) -> ElectionExplanation | None:
     elected = max(established, key=lambda event: (event.epoch, event.time))
     if events_since_end := _events_since_step_down(events, elected):
         return ElectionExplanation(elected, is_vacant=True, chain=events_since_end)
+
     earlier_elections = [event for event in established if event.time < elected.time and event is not elected]
     old_coordinator = earlier_elections[-1].name if earlier_elections else ""
     previous_election_time = earlier_elections[-1].time if earlier_elections else 0.0
+
     # Find when the old coordinator's trouble began, then when it was first noticed. A fault that had ended by then does
     # not explain the election.
     between_elections = [
@@ -131,6 +133,7 @@ def latest_election(events: Sequence[Event]) -> ElectionExplanation | None:
     cause_time = _time_of_latest_cause(between_elections, old_coordinator) or previous_election_time
     since_cause = [event for event in events if cause_time <= event.time < elected.time]
     noticed_at = next((event.time for event in since_cause if _suggests_end_of(event, old_coordinator)), elected.time)
+
     chain = [
         event
         for event in without_past_faults(events, noticed_at)

@@ -158,7 +158,8 @@ class Notices:
         # Report the repair only if a cut would show: all roles work, and the voters in question are alive.
         are_links_known = state.service == "working" and state.has_proxy and state.has_reference
         is_anybody_away = any(not names.isdisjoint(new_view.unhealthy_voters) for names in self._cut_names.values())
-        if self._cut_names and not cuts and are_links_known and not is_anybody_away:
+        would_show_cut = are_links_known and not is_anybody_away
+        if self._cut_names and not cuts and would_show_cut:
             for role in self._cut_names:
                 self.add(_(_HEALED_NOTICES[role]))
             self._cut_names.clear()
