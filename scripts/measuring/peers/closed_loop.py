@@ -18,7 +18,7 @@ Send = Callable[[list[bytes]], Awaitable[None]]
 
 
 class Task(NamedTuple):
-    """The job of a driver; `address` is a port, or several with commas between them."""
+    """The job of a driver; `address` is a port, or the folder of a database."""
 
     address: str
     clients: int

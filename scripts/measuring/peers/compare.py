@@ -233,8 +233,8 @@ def page(
         "|---|---|---|",
         *(f"| {system.name} | {system.version()} | {system.promise} |" for system in systems),
         "",
-        "Three servers of a system share this one machine and its one disk. Coreto and NATS are driven over plain",
-        "sockets, the others through Python libraries. Redis has its window as a pipeline.",
+        "Three servers of a system share this one machine and its one disk. Coreto, NATS and etcd are driven over",
+        "plain sockets, the others through Python libraries. Redis has its window as a pipeline.",
         "A burst in which a message was not acknowledged, or not found again, does not count"
         f" ({'; '.join(voids) or 'none here'}); Mosquitto and the floors cannot be asked.",
         "",

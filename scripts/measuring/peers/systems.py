@@ -25,7 +25,7 @@ from coreto.client.client import Client
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import Info
 from coreto.net.sockets import make_context
-from scripts.measuring.peers import drive_nats
+from scripts.measuring.peers import drive_etcd, drive_nats
 from scripts.measuring.peers.closed_loop import Task, Times
 from scripts.measuring.resources.memory import at_the_prompt
 from scripts.measuring.steps import cpu_seconds
@@ -159,7 +159,8 @@ def _etcd(folder: Path) -> Iterator[Running]:
         flags += ["--listen-client-urls", client, "--advertise-client-urls", client]
         commands.append(["etcd", *flags, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
     with _all_running(commands, folder, ports) as pids:
-        yield Running(lambda job: _driven("drive_etcd", ",".join(map(str, ports)), job, pids), pids)
+        _wait(lambda: drive_etcd.leader_port(ports) is not None, "etcd has a leader")
+        yield Running(lambda job: _with_cost(partial(drive_etcd.measure, ports, _task("", job)), job, pids), pids)
 
 
 def _mosquitto(folder: Path) -> Iterator[Running]:
