@@ -34,3 +34,8 @@ def test_help_is_printed_without_installing_anything(tmp_path, name):
     assert len(asked.stdout.split()) > 5
     assert asked.stderr == ""
     assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", "scripts"]
+
+
+def test_index_names_every_script():
+    index = (FOLDER / "README.md").read_text("utf-8")
+    assert not [name for name in SCRIPTS if f"`{name}`" not in index]
