@@ -29,7 +29,7 @@ from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
 from tests.support.stages import Stage
 from tests.support.subscriber import Subscriber
-from tests.support.tiers import MARKED_TIERS, selects, selects_file
+from tests.support.tiers import MARKED_TIERS, describe, is_named, selects, selects_file, tier_of
 from tests.support.tools import MISSING, missing, require
 
 hypothesis.settings.register_profile(
@@ -60,8 +60,8 @@ COLLECT_AFTER = 20_000
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     for tier in ("default", *MARKED_TIERS):
-        about = f"select the {tier} tests, in place of those of CI"
-        parser.addoption(f"--{tier}", dest="tier", action="store_const", const=tier, default="ci", help=about)
+        about = f"select the {tier} tests"
+        parser.addoption(f"--{tier}", dest="tier", action="store_const", const=tier, help=about)
     parser.addoption("--stage", metavar="GROUP:PLAN", help="for tests/support/stages.py")
     parser.addoption("--costs", metavar="FILE", help="append what each test costs to this CSV file")
     parser.addoption("--delays", metavar="SEED", help="delay threads by this seed; see scripts/races")
@@ -80,8 +80,12 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(SeededDelays(seed))
 
 
+def pytest_report_header(config: pytest.Config) -> list[str]:
+    return [] if config.getoption("stage") else describe(tier_of(config))
+
+
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    return (collection_path.match("test_*.py") and not selects_file(config.getoption("tier"), collection_path)) or None
+    return (collection_path.match("test_*.py") and not selects_file(tier_of(config), collection_path)) or None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -105,8 +109,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Keep the tests of the tier, and give each the marker of its group."""
-    selected = {item for item in items if selects(config.getoption("tier"), item)}
+    """Keep the tests of the tier and those that are named, and give each the marker of its group."""
+    tier = tier_of(config)
+    selected = {item for item in items if selects(tier, item) or is_named(item)}
     config.hook.pytest_deselected(items=[item for item in items if item not in selected])
     items[:] = [item for item in items if item in selected]
     mark_groups(items)

@@ -9,6 +9,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from xml.etree import ElementTree
 
 import pytest
 import yaml
@@ -143,18 +144,58 @@ def test_of_processes(): assert False
 
 @pytest.mark.parametrize(
     ("selection", "status", "names"),
-    [([], 1, ["compute", "processes", "timing"]), (["-m", "not processes"], 0, ["compute", "timing"])],
+    [
+        ([], 1, ["compute", "processes", "timing"]),
+        (["-m", "not processes"], 0, ["compute", "timing"]),
+        (["-x"], 1, ["compute", "processes"]),
+    ],
 )
 def test_stages_run_each_selected_test_once_in_the_order_of_the_groups(tmp_path, selection, status, names):
     (tmp_path / "conftest.py").write_text(STAGED_CONFTEST)
     (tmp_path / "test_a.py").write_text(STAGED_TESTS)
     (tmp_path / "test_b.py").write_text("def test_of_compute(): pass")
     command = [sys.executable, "-m", "tests.support.stages", "-v", "-n", "0", "-p", "xdist.plugin", *selection]
+    command += ["--junitxml", "report.xml"]
     variables = os.environ | {"PYTHONPATH": str(TESTS.parent), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
     assert re.findall(r"::test_of_(\w+) (?:PASSED|FAILED)", done.stdout) == names
     assert re.findall(r"^ +\d+ s  (\w+): ", done.stdout, re.MULTILINE) == names
     assert done.returncode == status
+    reported = [case.get("name") for case in ElementTree.parse(tmp_path / "report.xml").iter("testcase")]
+    assert reported == [f"test_of_{name}" for name in names]
+
+
+TIERED_CONFTEST = """
+from tests.conftest import pytest_addoption, pytest_collection_modifyitems, pytest_report_header
+from tests.support.tiers import DEFAULT
+DEFAULT.listed["test_a.py::test_of_default"] = True
+"""
+TIERED_TESTS = """
+import pytest
+def test_of_default(): pass
+def test_of_ci(): pass
+@pytest.mark.nightly("a reason")
+@pytest.mark.parametrize("seed", [1])
+def test_of_night(seed): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("selection", "tier", "names"),
+    [
+        ([], "default", ["default"]),
+        (["test_a.py::test_of_night", "test_b.py"], "ci", ["night", "default", "ci"]),
+    ],
+)
+def test_pytest_says_its_tier_and_runs_a_named_test_of_any_tier(tmp_path, selection, tier, names):
+    (tmp_path / "conftest.py").write_text(TIERED_CONFTEST)
+    for file in ("test_a.py", "test_b.py"):
+        (tmp_path / file).write_text(TIERED_TESTS)
+    command = [sys.executable, "-m", "pytest", "-v", *selection]
+    variables = os.environ | {"PYTHONPATH": str(TESTS.parent), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
+    assert re.findall(r"::test_of_(\w+)\S* PASSED", done.stdout) == names
+    assert f"tier: {tier}" in done.stdout
 
 
 def test_hosted_workflow_has_a_job_for_each_group():

@@ -3,15 +3,19 @@
     python -m tests.support.stages [pytest's own arguments]
 
 Each *stage* is one run of pytest. The first imports every test, and saves the *plan*: the files that have tests of each
-group. A later stage imports only its own files, or is left out if it has none.
+group. A later stage imports only its own files, or is left out if it has none. A stage that `-x` stops deletes the
+plan, which ends the run. Each stage adds its test suite to the file of `--junitxml`.
 """
 
 import json
+import os
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Generator
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
@@ -43,13 +47,29 @@ class Stage:
         config.hook.pytest_deselected(items=[item for item in items if groups[item] != self._group])
         items[:] = [item for item in items if groups[item] == self._group]
 
+    @pytest.hookimpl(wrapper=True)  # around the hook that overwrites the file of --junitxml
+    def pytest_sessionfinish(self, session: pytest.Session) -> Generator[None, None, None]:
+        if hasattr(session.config, "workerinput"):
+            return (yield)
+        if session.shouldfail:
+            self._plan.unlink(missing_ok=True)
+        report_name = session.config.getoption("xmlpath", None)
+        if self._is_first or not report_name:
+            return (yield)
+        path = Path(os.path.expandvars(report_name)).expanduser()
+        report = ElementTree.parse(path)
+        result = yield
+        report.getroot().extend(ElementTree.parse(path).getroot())
+        report.write(path, "utf-8", xml_declaration=True)
+        return result
+
 
 def read_plan(path):
     return json.loads(path.read_text("utf-8"))
 
 
 def run_stages(arguments, plan):
-    """Return pytest's status of the first stage that failed. After a failed test, the later stages still run."""
+    """Return pytest's status of the first stage that failed. Without `-x`, the later stages still run."""
     # Once the first stage has written that file, pytest would take it for a test, and look for its settings there.
     arguments = "\0".join(arguments).replace("--costs\0", "--costs=").split("\0") if arguments else []
     outcomes = {}

@@ -37,6 +37,33 @@ DEFAULT = Listing((TESTS / "default.txt").read_text("utf-8"))
 """The default tier is a list, and not a marker, so that its run need not import the other files."""
 
 
+def tier_of(config: pytest.Config) -> str:
+    """Return the tier of a run. Without a flag, a bare `pytest` has the default tier; a path or a stage has CI's."""
+    is_bare = not config.getoption("file_or_dir") and not config.getoption("stage")
+    return config.getoption("tier") or ("default" if is_bare else "ci")
+
+
+def describe(tier: str) -> list[str]:
+    """Return the lines that say which tests run, and how to get the others."""
+    if tier == "default":
+        return [
+            "tier: default, one real path through each feature; scripts/test runs it in parallel",
+            "      for more, name a folder or a file (docs/testing.md)",
+        ]
+    return [f"tier: {tier}; a test of another tier is deselected, unless you name it as FILE::TEST (docs/testing.md)"]
+
+
+def is_named(item: pytest.Item) -> bool:
+    """Whether the command line has the id of this test, of its function or of its class."""
+    own_name = item.nodeid.partition("::")[2]
+    for argument in item.config.args:
+        file, _, name = argument.partition("::")
+        has_name = own_name == name or own_name.startswith((f"{name}[", f"{name}::"))
+        if has_name and item.path.samefile(item.config.invocation_params.dir / file):
+            return True
+    return False
+
+
 def selects_file(tier, path):
     """Whether a run of this tier must import the file."""
     return tier != "default" or DEFAULT.has_part_of(path.relative_to(TESTS).as_posix())
