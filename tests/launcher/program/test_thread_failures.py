@@ -5,6 +5,7 @@ The threads are listed by the running program, so a new one is tested without be
 
 import itertools
 import os
+import re
 import sys
 import time
 from contextlib import ExitStack, suppress
@@ -34,6 +35,9 @@ pytestmark = [pytest.mark.processes, pytest.mark.skipif(os.name != "posix", reas
 OPEN = ("--listen", "0.0.0.0", "--advertise", "127.0.0.1")
 PROVOKE_SECONDS = 0.3
 SINGLE_REQUESTS = ("coreto-call_", "coreto-ask", "coreto-probe", "coreto-context-end")
+SPARE = re.compile(r".*_[1-9]\d*")
+"""A pool starts a further thread only if two jobs happen to overlap, so the next start of the program may lack it.
+It runs the same code as the pool's first thread."""
 numbers = itertools.count()
 
 
@@ -53,7 +57,9 @@ class Program(Windowed):
             (self.folder / "threads").unlink()
             wait_until((self.folder / "threads").exists, "a new list of threads")
             lists.append(set((self.folder / "threads").read_text().split("\n")))
-        return {name for name in set.union(*lists) if not name.startswith(SINGLE_REQUESTS)}
+        return {
+            name for name in set.union(*lists) if not name.startswith(SINGLE_REQUESTS) and not SPARE.fullmatch(name)
+        }
 
     def crashes(self):
         return "".join(file.read_text() for file in self.folder.rglob("crashes.log"))
