@@ -28,10 +28,10 @@ class Group(NamedTuple):
 GROUPS = (
     Group(N_("Chat"), "up chat", "bot pub sub"),
     Group(N_("Learn"), "learn guide simulate", "open tour scenario play diagram plot export"),
-    Group(N_("Your own project"), "tap check", "dialects schema admin"),
+    Group(N_("Your own project"), "tap check", "dialects schema"),
     Group(
         N_("Run a lab"),
-        "server status exec",
+        "server status admin exec",
         "reference broker proxy view key members promote remove watch wait",
         is_explained=False,
     ),
