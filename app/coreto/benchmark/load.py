@@ -169,11 +169,9 @@ class LoadGenerator:
     @property
     def _has_next(self) -> bool:
         """Whether another request is on the schedule; always False without a `rate`."""
-        return (
-            self._rate > 0
-            and not self._stop_requested.is_set()
-            and (not self._total or self._request_count < self._total)
-        )
+        if self._rate > 0 and not self._stop_requested.is_set():
+            return not self._total or self._request_count < self._total
+        return False
 
     def _wait_ms(self) -> int:
         """Return how long to wait for replies, in milliseconds.

@@ -349,7 +349,7 @@ class MachineWatch:
         load = os.getloadavg()[0] if hasattr(os, "getloadavg") else None
         after = _cpu_times()
         if self._before is None or after is None:
-            return MachineState(self._sync * MS, load, None, None)
+            return MachineState(self._sync * MS, load, steal=None, busy=None)
         spent = [then - before for before, then in zip(self._before, after, strict=True)]
         total = max(sum(spent), 1)
         idle = spent[_IDLE] + spent[_IO_WAIT]

@@ -123,11 +123,9 @@ def _command(parser: argparse.ArgumentParser) -> str:
 
 def _setting_name(action: argparse.Action) -> str:
     """Return the name under which a flag can be set, or an empty string if only the command line can set it."""
-    if (
-        action.help == argparse.SUPPRESS
-        or action.dest in COMMAND_LINE_ONLY
-        or (action.nargs == 0 and not _is_switch(action))
-    ):
+    is_hidden = action.help == argparse.SUPPRESS
+    has_value = action.nargs != 0 or _is_switch(action)
+    if is_hidden or not has_value or action.dest in COMMAND_LINE_ONLY:
         return ""
     return next((flag.removeprefix("--") for flag in action.option_strings if flag.startswith("--")), "")
 

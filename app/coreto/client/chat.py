@@ -484,7 +484,7 @@ def ask_reference(
     """
     socket = connected_socket(context, zmq.DEALER, address, queue_until_connected=True)
     try:
-        socket.send_multipart((DELIMITER, write_request(service, {}, 1, time.time(), timestamp)))
+        socket.send_multipart((DELIMITER, write_request(service, {}, clock=1, time=time.time(), timestamp=timestamp)))
         if not wait_for_message(socket, timeout_ms or REFERENCE_MS):
             raise UnreachableError(
                 usable_advice(

@@ -60,7 +60,7 @@ class Directory:
     def of_servers(cls, servers: dict[str, str]) -> Self:
         """Return a directory that begins with these addresses of servers, by name."""
         # The cluster's id is empty, because no server has sent this list.
-        directory = cls(ServerList("", "", servers))
+        directory = cls(ServerList(cluster="", coordinator="", servers=servers))
         directory.own_servers = servers
         return directory
 

@@ -305,7 +305,8 @@ def _parse_links(text: str) -> Links:
     """Return pairs (source, target) for groups such as `s1 | s2,s3`, or for one direction such as `s1 -> s2`."""
     is_one_direction = ARROW in text
     groups = [group.replace(",", " ").split() for group in text.split(ARROW if is_one_direction else "|")]
-    if is_one_direction and (len(groups) != 2 or "|" in text or not all(groups)):
+    has_two_sides = len(groups) == 2 and all(groups)
+    if is_one_direction and ("|" in text or not has_two_sides):
         raise UnreadableError(_("For one direction only, use a single arrow, without |: s1 -> s2."))
     if len(groups) < 2 or not all(groups):
         raise UnreadableError(_("Put | between groups, and commas between names: s1 | s2,s3."))

@@ -33,7 +33,10 @@ def events_about_entry(events: Iterable[Event], index: int) -> list[Event]:
 
 def is_acknowledgement(event: Event) -> bool:
     """Whether a server acknowledges writes, to the broker or directly to a client. `last` is their highest index."""
-    return isinstance(event, Sent) and event.last > 0 and (event.kind == "answers" or event.peer == CLIENTS)
+    if not isinstance(event, Sent):
+        return False
+    is_reply = event.kind == "answers" or event.peer == CLIENTS
+    return is_reply and event.last > 0
 
 
 def requests_answered(event: Message, index: int) -> list[str]:

@@ -272,16 +272,16 @@ def _read_header(raw: bytes, path: Path) -> Header:
         header = msgspec.json.decode(raw, type=Header)
     except MALFORMED as error:
         reason = _("a valid journal header is missing ({error})", error=error) if raw else _("the file is empty")
-        raise _line_error(path, 1, reason, []) from None
+        raise _line_error(path, number=1, reason=reason, events=[]) from None
     if header.journal != "coreto":
-        raise _line_error(path, 1, _("the header of a Coreto journal is missing"), [])
+        raise _line_error(path, number=1, reason=_("the header of a Coreto journal is missing"), events=[])
     if header.version > VERSION or header.version < 1:
         reason = _(
             "the journal has version {found}, but this program reads only versions up to {known}",
             found=header.version,
             known=VERSION,
         )
-        raise _line_error(path, 1, reason, [])
+        raise _line_error(path, number=1, reason=reason, events=[])
     return header
 
 

@@ -113,10 +113,14 @@ class Backlog:
             self._queues[connection] = queue
             self._count += 1
             self._total_bytes += size
-        if self._throttle and queue.messages and not queue.is_throttled and (queue.load >= 1 or not has_room):
+        if not self._throttle:
+            return
+        is_at_limit = queue.load >= 1 or not has_room
+        if is_at_limit and queue.messages and not queue.is_throttled:
             queue.is_throttled = True
             self._throttle.throttle(connection.descriptor, self._content_bytes(queue))
-        if self._throttle and queue.is_throttled and not has_room and not queue.has_overflowed:
+        overflows = queue.is_throttled and not has_room
+        if overflows and not queue.has_overflowed:
             queue.has_overflowed = True
             self._throttle.on_overflow(connection.descriptor)
 

@@ -32,10 +32,10 @@ class Place(NamedTuple):
 
 
 # Each delay is shorter than the timeouts that it may meet: a correct program must survive it without an election.
-THREAD_START = Place("thread start", 1.0, 0.6)
-TURN = Place("turn", 0.2, 0.1)  # a worker has woken up
-COMMAND = Place("command", 0.5, 0.1)  # a thread sends a command to a worker
-LANE = Place("lane", 0.5, 0.2)  # one of the prompt's queues of commands takes the next one
+THREAD_START = Place("thread start", probability=1.0, seconds_max=0.6)
+TURN = Place("turn", probability=0.2, seconds_max=0.1)  # a worker has woken up
+COMMAND = Place("command", probability=0.5, seconds_max=0.1)  # a thread sends a command to a worker
+LANE = Place("lane", probability=0.5, seconds_max=0.2)  # one of the prompt's queues of commands takes the next one
 
 _seed = os.environ.get(SEED_VARIABLE, "")
 is_on = bool(_seed)

@@ -278,7 +278,7 @@ class ServerTraffic(_Traffic):
     def report_publications(self) -> None:
         """Report the number of publications in this loop iteration. Call this at the end of the iteration."""
         if self._published:
-            self._sent("proxy", "publication", "", 0, count=self._published)
+            self._sent("proxy", "publication", message="", count=self._published)
             self._published = 0
 
     def _is_heartbeat(self, message: PeerMessage, receiver: str) -> bool:

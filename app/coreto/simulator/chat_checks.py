@@ -196,7 +196,9 @@ def _expected_result(model: ChatModel, operation: Operation) -> object:
     data = operation.data
     user = _author(operation)
     channels = model.channels
-    if (user and user not in model.users) or ("channel" in data and data["channel"] not in channels):
+    is_user_unknown = user and user not in model.users
+    is_channel_unknown = "channel" in data and data["channel"] not in channels
+    if is_user_unknown or is_channel_unknown:
         return None
     match operation.service:
         case "users":
@@ -234,7 +236,8 @@ def _search_results(model: ChatModel, data: Mapping[str, Any], lowest_index: int
             author = model.executed[row.log_index].user
             is_readable = name in model.channels or data["user"] in (name, author)
             has_all_words = all(word in f"{author} {row.text}" for word in data["text"].split())
-            if is_readable and has_all_words and row.text != HIDDEN and row.log_index >= lowest_index:
+            is_searched = row.text != HIDDEN and row.log_index >= lowest_index
+            if is_readable and is_searched and has_all_words:
                 matches.append(row)
     matches.sort(key=lambda row: row.log_index)
     return matches[-data["limit"] :]

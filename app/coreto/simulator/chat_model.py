@@ -155,11 +155,9 @@ class ChatModel:
     def _change_channel(
         self, index: int, command: ChannelCommand, conversation: Conversation, *, is_teacher: bool
     ) -> bool:
-        if not (
-            is_teacher
-            or conversation.creator == command.user
-            or (command.change == "topic" and not conversation.creator)
-        ):
+        is_creator = conversation.creator == command.user
+        is_open_to_all = command.change == "topic" and not conversation.creator
+        if not (is_teacher or is_creator or is_open_to_all):
             return False
         if command.change == "topic":
             if conversation.is_pinned and not is_teacher:

@@ -151,7 +151,8 @@ class Checkers:
         self.snapshots += 1
         self.with_damaged_tables.discard(disk)
         index, digest = map(int, disk.meta["checkpoint"])
-        chat = Chat(Tables(Disk("", "", "", disk.initial_config), 0, 0))
+        empty_disk = Disk(name="", replica="", cluster="", initial_config=disk.initial_config)
+        chat = Chat(Tables(empty_disk, checkpoint=0, digest=0))
         for entry_index in range(1, index + 1):
             chat.apply(entry_index, self.entries[entry_index])
         changes = chat.tables.unwritten

@@ -372,7 +372,7 @@ class Game:
 def _server_view(server: Server) -> ServerView:
     last_index_on_disk = server.disk.batches[-1].last if server.disk.batches else 0
     if server.node is None:
-        return ServerView(server.name, role_text(server), "", (), 0, last_index_on_disk)
+        return ServerView(server.name, role_text(server), promised="", entries=(), commit=0, disk=last_index_on_disk)
     log, replica = server.node.log, server.node.replica
     entries = [
         (epoch_text(log.position_at(index).epoch), entry_text(entry)) for index, entry in log.entries(1, log.last.index)

@@ -42,7 +42,7 @@ CONNECT_SECONDS = 1.0
 CALM_DELAY = 0.01
 """The longest delay of a message while there are no faults, in seconds."""
 
-_BLANK = FirstMachine("lab", "", 0, 0.0, "", (1, "founder"))
+_BLANK = FirstMachine("lab", host="", base_port=0, client_rate=0.0, teacher="", generation=(1, "founder"))
 """The description of the lab's original first machine (its founder), before that has an address. Its generation is
 1."""
 
@@ -76,7 +76,7 @@ class Computer:
         self.host = host
         if self.claimant is not None:
             # The port and the rate limit are arbitrary: only the host changes in a run.
-            self._perform(self.claimant.on_address(host, 5555, 25.0))
+            self._perform(self.claimant.on_address(host, base_port=5555, client_rate=25.0))
 
     def take_over(self, key: TeacherKey | None) -> None:
         """Run `coreto up --take-over`, with the teacher's key or without."""

@@ -95,7 +95,7 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
         assert last_batch is not None
         target_store.store_bootstrap_record(bootstrap_record)
         eraser = _Eraser(selects)
-        chat = Chat(Tables(target_store.tables, 0, 0))  # empty tables, to which no entry has been applied
+        chat = Chat(Tables(target_store.tables, checkpoint=0, digest=0))  # no entry has been applied yet
         pending_batches: list[Batch] = []
         pending_bytes = 0
         for batch in map(eraser.rewrite, _batches(source_store)):

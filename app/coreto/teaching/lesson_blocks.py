@@ -107,11 +107,11 @@ def read_blocks(lines: list[str], version: int) -> Iterator[Block]:
             heading = block.kind
         if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, open_block, line):
             block = block._replace(kind="bullet", text=item[1])
+        is_why_paragraph = version > 2 and WHY_PARAGRAPH.match(block.text)
         # These lines begin a new block even if the author has left no empty line before them.
-        stands_alone = (
-            block.text.startswith(">") or card_result(block) or (version > 2 and WHY_PARAGRAPH.match(block.text))
-        )
-        if open_block and block.kind == "text" and block.text and not stands_alone:
+        stands_alone = block.text.startswith(">") or card_result(block) or is_why_paragraph
+        is_plain_text = block.kind == "text" and block.text
+        if open_block and is_plain_text and not stands_alone:
             open_block = open_block._replace(text=f"{open_block.text} {block.text}")
             continue
         if open_block:

@@ -208,7 +208,8 @@ def _check_ending(section: list[Block], version: int) -> None:
     is_only_the_name = not heading.text[match.end() :].strip(" *_:.")
     if version > 2 and heading.kind != "##" and is_only_the_name:
         raise UnreadableError(_("this section needs a heading with `## `"), heading.line)
-    if version < 3 and heading.kind == "##" and match.re is _CHALLENGE_HEADING and any(map(is_card_result, section)):
+    is_challenge = heading.kind == "##" and match.re is _CHALLENGE_HEADING
+    if version < 3 and is_challenge and any(map(is_card_result, section)):
         reason = _("a challenge needs the first line {line}", line="`<!-- lesson format 3 -->`")
         raise UnreadableError(reason, heading.line)
 
@@ -258,10 +259,11 @@ def _question(block: Block, heading: Block) -> tuple[str, str] | None:
     is_item = block.kind in ("numbered", "bullet")
     if not (is_item or (is_under_questions and block.kind == "text")):
         return None
+    is_listed_question = is_item and is_under_questions
     if bold := BOLD_LABEL.fullmatch(block.text):
-        is_question = block.kind == "numbered" or "?" in bold[1] or (is_item and is_under_questions)
+        is_question = block.kind == "numbered" or "?" in bold[1] or is_listed_question
         return (bold[1], bold[2]) if is_question else None
-    if not (is_item and is_under_questions):
+    if not is_listed_question:
         return None
     question, mark, answer = block.text.rpartition("?")
     return (question + mark, answer.strip()) if mark else (block.text, "")

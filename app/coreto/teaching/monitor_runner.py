@@ -8,16 +8,13 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from coreto.journal.event import Event
 from coreto.journal.events import Violated
+from coreto.journal.file import Header, JournalFile
 from coreto.journal.sink import EventRing, Sink
 from coreto.texts import _
 from coreto.views.monitor import Monitor, describe_violation
-
-if TYPE_CHECKING:
-    from coreto.journal.file import Header
 
 DUMPS_MAX = 10
 """Maximum dumps of one run."""
@@ -52,8 +49,6 @@ class MonitoringSink:
 
     def _dump(self, path: Path, ring: EventRing) -> None:
         try:
-            from coreto.journal.file import JournalFile  # the prompt does not need it
-
             file = JournalFile(path, self._header, self._alarm)
         except OSError as error:
             self._alarm(_("The journal {file} cannot be written any more: {reason}", file=path, reason=error.strerror))

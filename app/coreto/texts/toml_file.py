@@ -79,7 +79,7 @@ class TomlFile:
         try:
             return msgspec.convert(self.values, expected_type)
         except msgspec.ValidationError as error:  # from a pattern, or from `__post_init__`
-            raise TomlError(self.name, [Problem(1, "", _with_full_stop(str(error)))]) from None
+            raise TomlError(self.name, [Problem(line=1, key="", description=_with_full_stop(str(error)))]) from None
 
     def refuse(self, mistakes: Iterable[Difference]) -> None:
         """Raise `TomlError` with these errors in the order of their lines, unless there is none."""
@@ -110,7 +110,8 @@ def read_toml_file(path: Path, bytes_max: int = BYTES_MAX, *, name: object = Non
     except OSError as error:
         error_class = MissingFileError if isinstance(error, FileNotFoundError) else TomlError
         raise error_class(
-            name, [Problem(1, "", _("The file cannot be read: {reason}.", reason=reason_of(error)))]
+            name,
+            [Problem(line=1, key="", description=_("The file cannot be read: {reason}.", reason=reason_of(error)))],
         ) from None
 
 

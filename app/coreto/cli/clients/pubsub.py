@@ -37,7 +37,17 @@ def run_pub(options: argparse.Namespace) -> int:
     """Publish one message through the proxy."""
     address = role_address(options, options.proxy, ports.XSUB)
     # Not a direct message. It has no `seq`, log index or id, because no server has stored it.
-    publication = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
+    publication = Publication(
+        options.topic,
+        direct=False,
+        user=PUBLISHER,
+        message=options.text,
+        seq=0,
+        index=0,
+        id="",
+        time=time.time(),
+        clock=1,
+    )
     context = make_context()
     try:
         has_subscribers = publish_direct(context, address, write_publication(publication), key=options.join)

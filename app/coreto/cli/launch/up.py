@@ -91,8 +91,9 @@ def _run_cluster(command_line_options: UpOptions, script: TextIO | None, sink: S
         progress_line.clear()
         say(text)
 
+    declines_page = options.no_page or (options.older_forms and options.no_repl)
     # With inproc, no other process can reach the roles.
-    has_page = options.transport != "inproc" and not options.no_page and not (options.older_forms and options.no_repl)
+    has_page = options.transport != "inproc" and not declines_page
     page = _new_page(options) if has_page else None
     sinks = [sink, event_log(options, notify)]
     if page:

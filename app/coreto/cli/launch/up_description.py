@@ -83,8 +83,7 @@ def _addresses(options: UpOptions) -> Addresses:
     transport = "tcp" if options.processes else options.transport
     # A cluster that listens on one network address also listens on loopback, if those ports are free. So this
     # computer's own clients outlast a change of that address.
-    has_one_network = (
-        is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE and transport != "inproc"
-    )
+    is_network_address = is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE
+    has_one_network = is_network_address and transport != "inproc"
     with_loopback = has_one_network and all(ports.is_free(LOOPBACK, base_port + offset) for offset in ports.OFFSETS)
     return Addresses(transport, host, base_port, options.advertise or "", options.preferred, with_loopback)

@@ -57,7 +57,14 @@ def run_erase(options: argparse.Namespace) -> int:
             # The user has repeated the interrupted command, and nothing is left to erase.
             if not count:
                 names = [voter.name for voter in best_server.config.voters]
-                report = _json_report(data, 0, best_server.bootstrap_record.cluster, names, best_server.last.index, [])
+                report = _json_report(
+                    data,
+                    count=0,
+                    cluster=best_server.bootstrap_record.cluster,
+                    names=names,
+                    last_index=best_server.last.index,
+                    deleted_paths=[],
+                )
                 return print_report(options, report, [])
         if not count:
             raise CommandError(_no_match_error(offline))

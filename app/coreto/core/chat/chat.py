@@ -207,7 +207,8 @@ class Chat:
                 may_take_name = command.target == user
                 if not may_take_name:
                     return refused("name_is_channel", index)
-                self.tables.put("channels", (user,), ChannelRow("", "", unique_messages_key(user, index)))
+                row = ChannelRow(creator="", topic_or_new_name="", messages_key=unique_messages_key(user, index))
+                self.tables.put("channels", (user,), row)
             topic = TopicRow(last_seq=0, created=index, time=entry.time)
         self.tables.put("topics", ("user", user), topic._replace(time=entry.time))
         # In version 1, the outcome of a login has no count of messages.

@@ -67,9 +67,9 @@ def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> I
         case "close" if command.hides_newcomers:  # a repeated `close` keeps the log index of the first
             yield _row(_CLOSED, "", listed_until(tables) or index)
         case "close":  # a command from before version 10 of the log, which hides no newcomers
-            yield _row(_CLOSED, "", 1)
+            yield _row(_CLOSED, name="", value=1)
         case "open":
-            yield _row(_CLOSED, "", None)
+            yield _row(_CLOSED, name="", value=None)
         case "slow":  # `number` is the seconds; 0 turns slow mode off
             yield _row(_SLOW, "", command.number or None)
         case "mute":

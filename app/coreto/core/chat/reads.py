@@ -311,7 +311,9 @@ def _other_pages(
 def _has_news(other: OtherChannel, chat: Chat) -> bool:
     """Whether a channel has messages after `after`, or is not the one that the client knows by this name."""
     topic = find_channel(chat.tables, other.channel)
-    return topic is None or topic.created != other.created or other.after is None or topic.last_seq > other.after
+    if topic is None or topic.created != other.created:
+        return True
+    return other.after is None or topic.last_seq > other.after
 
 
 def _renaming_author(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]:

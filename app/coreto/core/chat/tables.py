@@ -216,7 +216,10 @@ class Tables:
         changed_rows = {}
         for changes in layers:
             for key, value in changes[table].items():
-                if key[:prefix_length] == prefix and (not after or key > after) and (not before or key < before):
+                if key[:prefix_length] != prefix:
+                    continue
+                is_after_start = not after or key > after
+                if is_after_start and (not before or key < before):
                     changed_rows[key] = value
         # Each change may delete a row of the disk. For 10 rows with 3 changes, read 13, so that 10 surely remain.
         rows = self._view.scan(table, prefix, after, before, limit + len(changed_rows), reverse)

@@ -112,7 +112,7 @@ class EndpointChoice:
         self._through = through
         self._reference = reference if through != "broker" else ""
         self._is_preferred = is_preferred
-        self.server_list = ServerList("", "", {})
+        self.server_list = ServerList(cluster="", coordinator="", servers={})
         """The latest list of servers. The driver may replace it with one that another client has learnt."""
         self._refresh_list_at = -inf
         self._is_broker_new = True

@@ -244,7 +244,15 @@ class Berkeley:
         own_adjustment = None if average is None else without_jitter(average)
         own_error = self._clock.resolution
         # The journal gets one reading for each clock. Ours comes first, with an offset and a round trip of 0.
-        readings = [ClockReading(self._identity.name, 0.0, 0.0, own_error, own_adjustment, round_.own_excluded_reason)]
+        own_reading = ClockReading(
+            self._identity.name,
+            offset=0.0,
+            round_trip=0.0,
+            error=own_error,
+            adjustment=own_adjustment,
+            left_out=round_.own_excluded_reason,
+        )
+        readings = [own_reading]
         for poll in round_.polls:
             adjustment = self._send_adjustment(round_, poll, average, own_time)
             readings.append(poll.reading(adjustment))

@@ -43,7 +43,10 @@ class Publisher:
         in this iteration, with their outcomes."""
         consensus = self._consensus
         last = self._chat.applied
-        if not consensus.is_established or consensus.published_index >= last or last < consensus.noop_position.index:
+        if not consensus.is_established or consensus.published_index >= last:
+            return
+        has_applied_own_noop = last >= consensus.noop_position.index
+        if not has_applied_own_noop:
             return
         first = max(consensus.published_index, last - REPUBLISH_MAX) + 1
         first_just_applied = last - len(just_applied) + 1
@@ -96,7 +99,18 @@ class Publisher:
         text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
         public_id = message_id(command, index)
         self._outbox.publish(
-            Publication(channel, False, user, text, 0, index, public_id, entry.time, entry.lamport, command.change)
+            Publication(
+                channel,
+                direct=False,
+                user=user,
+                message=text,
+                seq=0,
+                index=index,
+                id=public_id,
+                time=entry.time,
+                clock=entry.lamport,
+                change=command.change,
+            )
         )
 
     def _inherited_messages(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:

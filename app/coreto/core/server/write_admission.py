@@ -80,7 +80,8 @@ class WriteAdmission:
         except RefusalError:
             # The write looks forbidden. But it may be the retry of one that was stored before the ban. We admit such a
             # retry: its entry has no effect, and is answered with the earlier outcome.
-            command = command_for(incoming, request.key or RequestKey(0, 0, 0), self._chat, self._log)
+            key = request.key or RequestKey(session_id=0, seq=0, first_unanswered=0)
+            command = command_for(incoming, key, self._chat, self._log)
             if self._chat.has_outcome(command):
                 return True
             if self._may_refuse(request, now):

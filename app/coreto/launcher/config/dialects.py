@@ -82,7 +82,7 @@ def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
     for request_type in get_args(AnyRequest):
         request_keys.update(request_type.__struct_fields__)
     # The keys of publications are found by encoding an empty one, as a channel message and as a direct message.
-    sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
+    sample = Publication(topic="", direct=False, user="", message="", seq=0, index=0, id="", time=0.0, clock=0)
     publication_keys: set[str] = set()
     for direct in (False, True):
         _data, top_level_fields = publication_maps(replace(sample, direct=direct))

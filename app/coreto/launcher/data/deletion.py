@@ -76,7 +76,9 @@ def _is_linked_server(link: Path) -> bool:
     a server's name, and lead to Coreto's database, an empty folder or nothing. No other link is followed or deleted."""
     if not SERVER_NAME.fullmatch(link.name):
         return False
-    return is_own_file(link / server.FILE_NAME) or not link.exists() or (link.is_dir() and not any(link.iterdir()))
+    if is_own_file(link / server.FILE_NAME) or not link.exists():
+        return True
+    return link.is_dir() and not any(link.iterdir())
 
 
 def delete_file(path: Path) -> None:

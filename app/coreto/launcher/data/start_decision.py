@@ -200,7 +200,8 @@ def decide_up(
         return _decide_without_servers(contents)
     # An existing log cannot be moved into a stream by a start.
     has_run = any(server.was_started or server.has_log for server in contents.usable)
-    if flags.wants_stream and not contents.has_stream and (has_run or contents.unusable):
+    wants_new_stream = flags.wants_stream and not contents.has_stream
+    if wants_new_stream and (has_run or contents.unusable):
         return RefuseStart(_log_on_disks_message(contents.path))
     # Some servers are usable. Go on with them, unless too few voters still have their data.
     usable_names = {identity.name for identity in contents.identities}
@@ -210,7 +211,8 @@ def decide_up(
     # Otherwise voters in other folders may know of later changes of the voters.
     has_lost_data = bool(lost_names or warnings)
     is_whole_cluster = not contents.voters_elsewhere and not contents.lab
-    if (has_lost_data or is_whole_cluster) and not contents.may_have_former_voters and not contents.has_majority:
+    needs_majority_here = (has_lost_data or is_whole_cluster) and not contents.may_have_former_voters
+    if needs_majority_here and not contents.has_majority:
         return RefuseStart(" ".join(warnings) or _too_few_voters_message(contents))
     return ResumeServers(_new_servers(contents, lost_names, flags.servers), warnings)
 

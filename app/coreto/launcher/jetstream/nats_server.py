@@ -116,7 +116,10 @@ class NatsServer:
         """Confirm the latest `Mark`, unless a pause has yet to take effect, as during a write to a slow disk."""
         with self._lock:
             mark = self._unconfirmed_mark
-            if mark is None or (self._is_suspended and self._process and not stands_still(self._process)):
+            if mark is None:
+                return
+            is_pause_pending = self._is_suspended and self._process and not stands_still(self._process)
+            if is_pause_pending:
                 return
             self._unconfirmed_mark = None
         self._on_mark(self._folder.name, mark.number)

@@ -41,7 +41,9 @@ class ClaimantDriver:
         self._key = own_key(folder)
         teacher_key = own_key(folder, TEACHER_KEY_FILE)
         # For a folder that has never served a lab: no take-over yet (generation 1), and no address until `describe`.
-        initial_state = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
+        initial_state = LabState(
+            FirstMachine(cluster, host="", base_port=0, client_rate=0.0, teacher="", generation=(1, new_tie_break()))
+        )
         stored_state = read_lab_state(folder, cluster)
         self._file = LabFile(folder, notify, stored_state)
         self._state = stored_state or initial_state

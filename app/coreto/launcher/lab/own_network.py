@@ -94,9 +94,8 @@ class OwnNetwork:
         addresses = self._addresses
         listens_everywhere = addresses.host in EVERY_INTERFACE
         # Only an IP address of this computer can be watched: not a host name, and not the value of --advertise.
-        is_watched = (
-            addresses.is_open and not addresses.advertise and (listens_everywhere or is_address(addresses.host))
-        )
+        has_ip_address = listens_everywhere or is_address(addresses.host)
+        is_watched = addresses.is_open and has_ip_address and not addresses.advertise
         if not is_watched:  # with loopback, the monitor watches only the clock and the disk
             return HostMonitor("cluster", self._folder, LOOPBACK, follows=True)
         return HostMonitor("cluster", self._folder, addresses.advertised_host, follows=True, address=self._room_address)

@@ -76,7 +76,9 @@ def take_over(
     if former_state:
         own_claim = former_state.first
     else:
-        own_claim = FirstMachine(discovery.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
+        own_claim = FirstMachine(
+            discovery.cluster, host="", base_port=base_port, client_rate=CLIENT_RATE, teacher="", generation=(1, "")
+        )
     answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
     first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)

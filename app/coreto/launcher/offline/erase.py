@@ -83,9 +83,9 @@ def erase(
     staging = offline.path / SINGLE_NEW if offline.is_single else offline.cluster.clear_staging()
     try:
         delete_own_files(staging)
-        write_without(best_server.folder, staging / _REWRITTEN, selects, part_of(progress, 0, 2))
+        write_without(best_server.folder, staging / _REWRITTEN, selects, part_of(progress, step=0, step_count=2))
         new_cluster = populate(
-            staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single
+            staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, step=1, step_count=2), single=offline.is_single
         )
         delete_own_files(staging / _REWRITTEN)
         if offline.is_single:

@@ -84,7 +84,7 @@ def _read_file(name_or_path: str) -> TomlFile:
     description = _(
         "There is no scenario {name}: {near}", name=name_or_path, near=suggestion_for(name_or_path, names())
     )
-    raise ScenarioError(name_or_path, [Problem(1, "", description)])
+    raise ScenarioError(name_or_path, [Problem(line=1, key="", description=description)])
 
 
 # Errors in files whose keys and types are right.

@@ -159,7 +159,9 @@ class ScenarioCluster:
         """Return the offset of each running server's clock from the clock of this process, and the maximum error of
         that offset, in seconds."""
         # The rank and the coordinator's flag of a `ListedServer` do not matter here.
-        servers = [ListedServer(name, 0, address, False) for name, address in self.alive().items()]
+        servers = [
+            ListedServer(name, rank=0, address=address, coordinator=False) for name, address in self.alive().items()
+        ]
         rows = read_clocks(self.context, servers)
         measured_rows = [row for row in rows if row["offset"] is not None and row["round_trip"] is not None]
         return {str(row["name"]): (float(row["offset"]), float(row["round_trip"]) / 2) for row in measured_rows}

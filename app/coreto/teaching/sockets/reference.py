@@ -27,7 +27,9 @@ class Reference(Experiment):
     def _set_up(self) -> None:
         """Open a socket for each program, and give each a column of the diagram (`_add`)."""
         # The two empty dicts are what a reference reads from its disk: this one knows no ranks and no voters yet.
-        self._registry = Registry({}, {}, ApplicationClock(0.0), DEFAULTS, Catalogue("en"))
+        self._registry = Registry(
+            ranks={}, initial_voters={}, clock=ApplicationClock(0.0), settings=DEFAULTS, catalogue=Catalogue("en")
+        )
         self._now = 0.0
         self._socket = self._open(zmq.REP, bind="reference")
         # `_actors` names the programs that make one of these moves anywhere in the experiment.
