@@ -111,17 +111,20 @@ def test_small_difference_from_the_wall_clock_is_ignored():
     assert clock.read(100.0) == UNIX + 100.0
 
 
-def test_injected_skew_stays_after_the_machine_slept():
+@pytest.mark.parametrize("small_correction", [0.0, -60.0])
+def test_injected_skew_stays_after_the_machine_slept(small_correction):
     clock = ApplicationClock(UNIX)
     clock.skew(6 * HOUR)
+    clock.correct(100.0, small_correction)
     clock.follow_wall_clock(101.0, UNIX + 101.0 + 8 * HOUR)
-    assert clock.read(101.0) == pytest.approx(UNIX + 101.0 + 14 * HOUR, rel=0, abs=1e-5)
+    assert clock.read(101.0) == pytest.approx(UNIX + 101.0 + 14 * HOUR + small_correction, rel=0, abs=1e-5)
 
 
-def test_injected_skew_that_was_corrected_does_not_return_after_the_machine_slept():
+@pytest.mark.parametrize("skew", [6 * HOUR, -6 * HOUR])
+def test_injected_skew_that_was_corrected_does_not_return_after_the_machine_slept(skew):
     clock = ApplicationClock(UNIX)
-    clock.skew(6 * HOUR)
-    clock.correct(100.0, -6 * HOUR)
+    clock.skew(skew)
+    clock.correct(100.0, -skew)
     clock.follow_wall_clock(101.0, UNIX + 101.0 + 8 * HOUR)
     assert clock.read(101.0) == pytest.approx(UNIX + 101.0 + 8 * HOUR, rel=0, abs=1e-5)
 

@@ -153,6 +153,15 @@ def test_pages_of_other_channels_share_the_limits_of_one_reply(town, text, count
     assert pages[-1]["messages"] == []
 
 
+def test_removed_channel_promises_no_more_messages_although_the_reply_is_full(town):
+    others = positions(town, *"abcd", "gone")
+    for channel in "abcd" * 5:
+        town.publish("é" * 2048, channel)
+    town.tell("change_channel", user="ana", channel="gone", remove=True)
+    *_, crowded_out, gone = town.tell("history", channel="geral", others=others)["others"]
+    assert (crowded_out["more"], gone["more"]) == (True, False)
+
+
 @pytest.mark.parametrize("others", ["geral", ["geral"], [{"channel": "geral"}] * 101])
 def test_malformed_list_of_other_channels_is_refused(town, others):
     assert town.tell("history", channel="geral", others=others)["rule"] == "history_others"

@@ -1,6 +1,8 @@
 """When a check ends. `tests/simulator/screens` runs whole checks against simulated clusters."""
 
-from coreto.core.health.check import CHECK_SECONDS_MAX, REFERENCE, ClusterCheck, Memory
+import pytest
+
+from coreto.core.health.check import BROKER, CHECK_SECONDS_MAX, REFERENCE, ClusterCheck, Memory, Question
 from tests.support.observations import VOTERS
 
 REJOINING, REMOVED, PROMOTED = (VOTERS, ["s1"]), (VOTERS[1:], ["s1"]), (VOTERS, [])
@@ -33,3 +35,11 @@ def test_check_ends_in_time_if_the_new_disk_gets_no_vote():
     state, seconds = run_check(lambda now: REJOINING if now < 0.3 else REMOVED)
     assert (tuple(state.voters), state.learners) == (VOTERS[1:], {"s1": "alive"})
     assert seconds <= CHECK_SECONDS_MAX + STEP_SECONDS
+
+
+@pytest.mark.parametrize(("target", "is_reached"), [("s3", True), (BROKER, False)])
+def test_only_a_reply_at_a_servers_own_port_shows_that_such_ports_are_reached(target, is_reached):
+    """Behind a firewall that admits only the broker's port, silent servers must not count as down."""
+    check = ClusterCheck(0.0, None, Memory())
+    check.on_reply(Question(target, ""), {"name": "s3", "voters": VOTERS}, 0.0)
+    assert check.observations().reaches_server_ports == is_reached

@@ -79,6 +79,12 @@ def test_ranks_start_at_one_and_increase_by_one(reference):
     assert [reference.ask("rank", user=name)["rank"] for name in ("a", "b", "c")] == [1, 2, 3]
 
 
+def test_heartbeat_without_an_address_keeps_the_known_one(reference):
+    reference.ask("rank", user="a", address="tcp://h:1")
+    reference.ask("heartbeat", user="a")
+    assert [row["addr"] for row in reference.ask("list")["list"]] == ["tcp://h:1"]
+
+
 def test_server_keeps_its_rank_at_a_new_address(reference):
     reference.ask("rank", user="a")
     reference.ask("rank", user="b")

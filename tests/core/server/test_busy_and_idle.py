@@ -1,5 +1,7 @@
 """A busy server and an idle one leave out work, and nobody waits for it longer than promised (hot-path.md)."""
 
+from unittest.mock import patch
+
 import pytest
 
 from coreto.core.consensus.replica import Role
@@ -168,3 +170,30 @@ def test_idle_coordinator_steps_down_in_time(extra_heartbeats):
     assert server.plays(Role.COORDINATOR)
     server.wait(DEFAULTS.quorum_timeout * 0.2)
     assert server.plays(Role.FOLLOWER)
+
+
+def test_idle_coordinator_skips_its_timers_at_most_heartbeats():
+    server = Server("c", VOTERS)
+    establish(server, "a", "b")
+
+    def beat(count):
+        for _ in range(count):
+            server.turn(DEFAULTS.heartbeat + BRIEF)
+            acknowledge(server, "a", "b")
+
+    beat(round(2 * DEFAULTS.idle_after / DEFAULTS.heartbeat))
+    with patch.object(server.node.election, "tick", wraps=server.node.election.tick) as timers:
+        beat(30)
+    assert 0 < timers.call_count < 15
+
+
+@pytest.mark.parametrize("has_news", [False, True])
+def test_idle_follower_skips_its_timers_only_at_heartbeats_without_news(idle, has_news):
+    last = idle.node.log.last
+    with patch.object(idle.node.election, "tick", wraps=idle.node.election.tick) as timers:
+        for number in range(30):
+            idle.time.now += DEFAULTS.heartbeat
+            rank = 10 + number if has_news else 10
+            beat = Append(epoch=epoch(1, "c"), prev=last, batches=(), commit=last.index, published=0, seq=1, rank=rank)
+            idle.hear(from_peer("c", beat))
+    assert timers.call_count >= 30 if has_news else timers.call_count < 15
