@@ -9,6 +9,7 @@ import { Programs } from "../sockets/programs.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
+import { isAsking, isPrelude } from "./guiding.js";
 import { isAlone, learner } from "./learner.js";
 import { saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
@@ -211,7 +212,13 @@ export function Band() {
   const actionOrResult =
     card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
   const hasVerdict = !isOpen() && (isSurprised() || Boolean(card?.choices.length));
-  return html`<section class="lesson-band row ${isSurprised() ? "surprised" : ""} ${learner.hasDetails ? "" : "lesson-focus"}" aria-label=${lesson.title} data-card=${shown.card}>
+  const classNames = [
+    isSurprised() && "surprised",
+    isAsking() && "voting",
+    isPrelude() && "prelude",
+    !learner.hasDetails && "lesson-focus",
+  ];
+  return html`<section class="lesson-band row ${classNames.filter(Boolean).join(" ")}" aria-label=${lesson.title} data-card=${shown.card}>
     <div class="lesson-buttons"><button title=${texts.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${texts.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : texts.sheet}</button>
       <${DetailsButton} /></div>
     <div class="lesson-words"><p class=${hasVerdict ? "lesson-asked" : "lesson-sentence"}>${marked(card?.sentence ?? lesson.title)}</p>${actionOrResult}</div>

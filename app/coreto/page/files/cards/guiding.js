@@ -11,6 +11,12 @@ const LESSON_BUTTONS = ":is(.lesson-card, .lesson-band, .lesson-list, .lesson-in
 /** Whether the card waits for a prediction. */
 export const isAsking = () => player.phase === "asking";
 
+/** Whether the card has no question of its own, and the next one has: it sets the scene for that. */
+export function isPrelude() {
+  const [card, next] = player.lesson?.cards.slice(player.shown?.card) ?? [];
+  return Boolean(next?.choices.length) && !card.choices.length;
+}
+
 export function followingLesson() {
   const lessons = listing[language()];
   const index = lessons.findIndex(({ name }) => name === player.shown?.lesson);

@@ -8,7 +8,7 @@ import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { Action, DetailsButton, Result } from "./card.js";
 import { EndingPage } from "./ending.js";
-import { goOn, isAsking } from "./guiding.js";
+import { goOn, isAsking, isPrelude } from "./guiding.js";
 import { learner, player } from "./learner.js";
 import { listing } from "./listing.js";
 import { marked } from "./marked.js";
@@ -67,11 +67,18 @@ function Buttons({ card, isLast }) {
     ${(isSurprised() || mustWait()) && html`<button class="lesson-skip" onClick=${skip}>${texts.skip}</button>`}</div>`;
 }
 
+/** It scrolls by itself if a question leaves it too little room. @param {{ card: Card }} props */
+function Explanation({ card }) {
+  const paragraphs = card.explanation.map((text) => html`<p class="lesson-explanation">${marked(text)}</p>`);
+  if (!isAsking() || !paragraphs.length) return paragraphs;
+  return html`<div class="lesson-lead" tabindex="0">${paragraphs}</div>`;
+}
+
 /** The explanation of a question makes room for its answer. @param {{ card: Card, shown: Presented, isLast: boolean }} props */
 function Body({ card, shown, isLast }) {
   const showsExplanation = isOpen() || page.tab === "learn" || (!card.choices.length && !player.notes.step);
   return html`<div class="lesson-text" tabindex="0" role="group" aria-labelledby="lesson-question" key=${[shown.card, isOpen(), player.notes.step].join()}>
-      ${showsExplanation && card.explanation.map((text) => html`<p class="lesson-explanation">${marked(text)}</p>`)}
+      ${showsExplanation && html`<${Explanation} card=${card} />`}
       <h1 id="lesson-question">${marked(card.sentence)}</h1>
       ${card.shown && page.tab === "learn" && html`<pre tabindex="0"><code>${card.shown}</code></pre>`}
       ${isAsking() && html`<${Choices} card=${card} mine=${player.notes.predictions[shown.card]} />`}
@@ -95,6 +102,7 @@ export function LearnerCard() {
     !learner.hasDetails && "lesson-focus",
     isOpen() && "open",
     isAsking() && "asking",
+    isPrelude() && "prelude",
     player.notes.step && "stepping",
     player.ending,
   ];
