@@ -102,3 +102,8 @@ def test_teacher_gets_no_notice_when_they_close_the_class_themselves(teacher, ch
     chat.is_class_closed = True
     teacher.refresh()
     assert teacher.notices.take_news() == []
+
+
+@pytest.mark.parametrize("rule", ["close", "slow 10", "mute ana", "hide @ana"])
+def test_rule_on_who_may_write_says_that_the_windows_of_the_teacher_are_exempt(teacher, rule):
+    assert "windows on this machine are exempt" in type_line(teacher, f"/class {rule}")

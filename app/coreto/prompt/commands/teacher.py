@@ -64,9 +64,8 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
             return _current_rules(session)
         case "close" if not rest:
             _set_closed(session, is_closed=True)
-            return Done(
-                _("The class is closed: only you can write, and the others can read. To open it, type /class open.")
-            )
+            rule = _("The class is closed: only you can write, and the others can read. To open it, type /class open.")
+            return Done(_with_exemption(rule))
         case "open" if not rest:
             _set_closed(session, is_closed=False)
             return Done(_("The class is open: everybody can write."))
@@ -193,7 +192,13 @@ def _set_slow_mode(session: ChatSession, seconds: int) -> Done:
     session.chat.moderate("slow", number=seconds)
     if not seconds:
         return Done(_("Slow mode is off."))
-    return Done(_("Slow mode: one message every {seconds} s from each person, and from each machine.", seconds=seconds))
+    rule = _("Slow mode: one message every {seconds} s from each person, and from each machine.", seconds=seconds)
+    return Done(_with_exemption(rule))
+
+
+def _with_exemption(rule: str) -> str:
+    """Add whom a rule does not bind: a teacher who rehearses in a second window would think that it has failed."""
+    return " ".join([rule, _("Your own Coreto windows on this machine are exempt, under any name.")])
 
 
 def _mute(session: ChatSession, user: str) -> str:
@@ -214,11 +219,9 @@ def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]
             user=user,
             machine=machine,
         )
-    return (
-        " ".join([confirmation, _("This also affects: {users}.", users=affected_users)])
-        if affected_users
-        else confirmation
-    )
+    if affected_users:
+        confirmation = " ".join([confirmation, _("This also affects: {users}.", users=affected_users)])
+    return _with_exemption(confirmation)
 
 
 def _name_muted_text(session: ChatSession, user: str, machine: str) -> str:

@@ -68,7 +68,8 @@ export async function moderate(talk, action, about = {}) {
 /** @param {{ user: string, machine: string, name_muted?: boolean, affected?: string[] }} answer */
 function whoIsMuted({ user, machine, name_muted = true, affected = [] }) {
   const muted = name_muted ? chatTexts().nowMuted(user, machine) : nameTexts().machineMuted(machine, user);
-  return affected.length ? `${muted} ${nameTexts().affected(affected.join(", "))}` : muted;
+  const others = affected.length ? [nameTexts().affected(affected.join(", "))] : [];
+  return [muted, ...others, chatTexts().exempt].join(" ");
 }
 
 /** Download the open conversation as a text file. @param {Talk} talk */

@@ -103,6 +103,7 @@ export function ClassMenu({ talk }) {
     <h3>${words.slowMode}</h3>
     <div class="either" role="group" aria-label=${words.slowMode}>${SLOW_SECONDS.map((amount) =>
       html`<button aria-pressed=${slow === amount} onClick=${() => moderate(talk, "slow", { amount })}>${amount ? `${amount} s` : words.off}</button>`)}</div>
+    ${(closed || slow > 0) && html`<p class="soft">${words.exempt}</p>`}
     ${muted_authors.map((whom) => item(nameTexts().unmuteAuthor(whom), () => moderate(talk, "unmute", { whom })))}
     ${muted.map((whom) => item(words.unmute(whom), () => moderate(talk, "unmute", { whom })))}`;
 }
