@@ -6,7 +6,16 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.support.browser import serious_accessibility_problems
-from tests.support.gallery import CLASSROOM, SCREENS, pictures, problems, recordings_for, replaying_tab, situations
+from tests.support.gallery import (
+    CLASSROOM,
+    SCREENS,
+    pictures,
+    problems,
+    recordings_for,
+    replaying_tab,
+    show,
+    situations,
+)
 
 pytestmark = pytest.mark.timeout(300)
 FURTHER = pytest.mark.nightly("a further size or language; CI measures the classroom's")
@@ -77,3 +86,24 @@ def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(brow
         page.click("[data-tab=log]")
         expect(page.locator(".log-grid")).to_be_visible()
         expect(page.locator(".unfolded:visible")).to_have_count(0)
+
+
+def test_keys_work_on_the_menu_of_speeds_and_escape_closes_an_invitation_without_protection(browser):
+    with replaying_tab(browser, CLASSROOM) as page:
+        next(situations(page, "three"))
+        page.click(".timeline .mode")
+        page.focus(".timeline select")
+        page.keyboard.press("q")
+        page.click("dialog .chat-link")
+        expect(page.locator("dialog .chat-link")).to_have_count(0)
+        page.keyboard.press("Escape")
+        expect(page.locator("dialog")).to_have_count(0)
+
+
+def test_network_draws_no_healthy_link_to_a_machine_that_does_not_answer(browser):
+    with replaying_tab(browser, CLASSROOM) as page:
+        go_to(situations(page, "lab"), "lab-morning")
+        show(page, "network")
+        silent = page.evaluate("Object.values(coreto.page.state.roles).filter(({ life }) => life !== 'up')")
+        links = ", ".join(f".line[data-ends~='{role['name']}']" for role in silent)
+        assert page.locator(links).count() == page.locator(f".broken:is({links})").count() > 0

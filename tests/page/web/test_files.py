@@ -1,11 +1,13 @@
 """The files of the page: small, and complete without a network."""
 
 import re
+from typing import get_args
 
 import pytest
 
 from coreto.page.web.bundle import BUNDLED_FILES, bundle
 from coreto.page.web.static_files import FILES, loaded_by, read_file, text_of
+from coreto.wire.log import CommandKind
 from scripts.measuring.interface.page import PAGE, PAGE_KB, PHONE, PHONE_KB, packed
 
 
@@ -55,3 +57,9 @@ def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch
     monkeypatch.setattr("coreto.page.web.static_files.FILES", tmp_path)
     with pytest.raises(ValueError, match=problem):
         bundle("main.js")
+
+
+def test_log_has_words_for_every_kind_of_command_in_both_languages():
+    english, portuguese = re.findall(r"\bkinds: \{(.*?)\}", text_of("texts/log.js"), re.DOTALL)
+    for labels in (english, portuguese):
+        assert set(get_args(CommandKind)) <= set(re.findall(r"(\w+):", labels))

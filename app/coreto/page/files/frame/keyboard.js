@@ -29,7 +29,8 @@ const KEYS = {
 /** Whether the focused element needs this key itself. @param {Element} target @param {string} key */
 function belongsTo(target, key) {
   if (target.matches("input[type=range]")) return key.startsWith("arrow");
-  if (target.matches("input:not([type=checkbox]), textarea, select, [contenteditable]")) return true;
+  if (target.matches("select")) return ["arrowup", "arrowdown", "enter", "escape"].includes(key);
+  if (target.matches("input:not([type=checkbox]), textarea, [contenteditable]")) return true;
   if (target.matches("a")) return key === "enter";
   return (key === "enter" || key === " ") && target.matches("button, summary, input");
 }
@@ -48,6 +49,7 @@ function onKey(event) {
   const target = /** @type {HTMLElement} */ (event.target);
   const key = (event.key ?? "").toLowerCase(); // a form that is filled in automatically sends no key
   if (event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
+  if (document.querySelector("dialog[open]")) return; // it has the keys, even after its focused button has disappeared
   if (belongsTo(target, key)) {
     if (key === "escape") target.blur();
     return;

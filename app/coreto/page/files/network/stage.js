@@ -74,7 +74,8 @@ function Lines({ plan, cut }) {
   const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
   const islands = state.source.hasParts ? partitionOf(state).map(({ names }) => names) : [];
   const isThere = (/** @type {string} */ name) => (state.roles[name]?.life ?? "up") === "up";
-  const isDown = (/** @type {string} */ name) => state.source.hasFixedRoles && state.roles[name]?.life === "down";
+  const isSilent = (/** @type {string} */ name) => !isThere(name) || state.roles[name]?.contact === "silent";
+  const isDown = (/** @type {string} */ name) => state.source.hasFixedRoles && isSilent(name);
   const joint = servers(state).length > 3 ? "h0.01M" : "L"; // the sides of more servers would cross each other
   const roofs = boxesOf(servers(state).filter(wearsRoof).map(({ name }) => name)).map((box) => ({ ...box, y: box.y - ROOF_REM }));
   const hosts = boxesOf(hasHosts() ? servers(state).map(({ name }) => name) : []).map((box) => ({ ...box, y: box.y + HOST_REM }));
@@ -91,7 +92,7 @@ function Lines({ plan, cut }) {
       const path = to && `M${corners.join("L")}`;
       const label = path && text && labelBox(from, to, widthOf(text, 650), taken);
       if (label) taken.push(label);
-      return path && html`<g class="line ${sort} ${isCut || lost || ends.some(isDown) ? "broken" : ""} ${!state.source.hasFixedRoles && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
+      return path && html`<g class="line ${sort} ${isCut || lost || ends.some(isDown) ? "broken" : ""} ${!state.source.hasFixedRoles && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} data-ends=${ends.join(" ")} onClick=${() => selectLatest(ends)}>
         <path d=${path} stroke-width=${0.09 + 0.1 * Math.log10(1 + rate)} /><path class="reach" d=${path} />
         ${label && html`<text x=${label.x} y=${label.y + BASELINE}>${text}</text>`}</g>`;
     })}
