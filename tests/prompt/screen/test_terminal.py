@@ -20,7 +20,7 @@ from tests.prompt.fake_screen import Person, Screen, wait_for
 
 pytestmark = pytest.mark.processes
 
-CTRL_C, CTRL_D, CTRL_R, CTRL_Z, ENTER, TAB, UP = "\x03", "\x04", "\x12", "\x1a", "\r", "\t", "\x1b[A"
+CTRL_C, CTRL_D, CTRL_R, CTRL_S, CTRL_Z, ENTER, TAB, UP = "\x03", "\x04", "\x12", "\x13", "\x1a", "\r", "\t", "\x1b[A"
 PASTE = "\x1b[200~{}\x1b[201~"
 OUR_SEQUENCES = re.compile(r"\x1b\[\??[0-9;]*[A-Za-z]|\x1b\][012];[^\x07\x1b]*\x07|[\r\n\b]")
 """What prompt-toolkit itself writes: movements, colours, modes."""
@@ -251,8 +251,8 @@ def test_ctrl_c_clears_the_line_and_then_explains_how_to_leave(ana, chat):
     assert chat.rooms["geral"][0].message == "right"
 
 
-def test_ctrl_z_does_nothing(ana, chat):
-    ana.types(f"as{CTRL_Z} typed{ENTER}")
+def test_ctrl_z_and_ctrl_s_do_nothing(ana, chat):
+    ana.types(f"as{CTRL_Z}{CTRL_S} typed{ENTER}")
     ana.sees("✓ <ana> as typed")
     assert chat.rooms["geral"][0].message == "as typed"
 

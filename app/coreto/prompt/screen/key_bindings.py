@@ -10,6 +10,7 @@ from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
 from prompt_toolkit.buffer import Buffer
 from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
+from prompt_toolkit.filters import is_searching
 from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.search import stop_search
@@ -125,7 +126,7 @@ def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
     Ctrl-C ends a search through earlier lines. Otherwise it clears the line, or calls `on_empty_cancel` if the line is
     empty.
     """
-    bindings = KeyBindings()
+    bindings = ignored_keys()
 
     @bindings.add("c-c")
     def _clear(event: KeyPressEvent) -> None:
@@ -140,8 +141,16 @@ def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
     def _begin_line(event: KeyPressEvent) -> None:
         event.current_buffer.insert_text("\n")
 
+    return bindings
+
+
+def ignored_keys() -> KeyBindings:
+    """Return bindings that disable two keys which people press by habit."""
+    bindings = KeyBindings()
+
     @bindings.add("c-z")
+    @bindings.add("c-s", filter=~is_searching)
     def _ignore(_event: KeyPressEvent) -> None:
-        """Ignore a key that would insert an invisible character."""
+        """Ctrl-Z would insert an invisible character, and Ctrl-S would take the next line as a text to search for."""
 
     return bindings
