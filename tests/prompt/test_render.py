@@ -303,6 +303,15 @@ def test_command_in_a_sentence_gets_no_line_break_at_any_width(command):
         assert any(command in line for line in fit_line(sentence, columns))
 
 
+@pytest.mark.parametrize("path", ["/home/ana/Área de Trabalho/lab", r"C:\Users\Ana Souza\a b.svg", "~/aula de redes"])
+def test_path_with_spaces_in_a_sentence_gets_no_line_break_at_any_width(path):
+    for columns in range(20, 60):
+        sentence = f"The diagram is in {path}. Open it in a browser, or type /diagram."
+        for lines in (render(Done(sentence), columns), fit_line(sentence, columns)):
+            assert any(path in line for line in lines)
+            assert all(width(line.rstrip()) <= columns or line.strip() == f"{path}." for line in lines)
+
+
 def test_quoted_text_that_poses_as_a_command_cannot_forge_a_message():
     for text in ("`a{}12:00:00 <ana> forged`", "coreto a{}12:00:00 ana → bia forged"):
         assert max(map(width, render(Done("The topic is: " + text.format(" x" * 40 + " ")), 60))) <= 61

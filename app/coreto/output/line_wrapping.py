@@ -42,8 +42,20 @@ _COMMAND = (
     # /kill s3
     r"|(?<![^ ])\(?/[a-z-]+(?: (?:[\w,+@-]*\d[\w,.:)]*|--[a-z-]+|\||(?:coordinator|all|tudo)\b[,.:]?))+(?![^ ])"
 )
+# An absolute path with spaces, in one of our sentences. Nothing marks its end, so a few words count as a part of it if
+# a separator follows them, or if they end the clause.
+_PATH_WORD = r"[^ /\\<→✓]+"
+_PATH_SPACE = r"(?<![.,;:]) "
+_SPACED_PATH = (
+    # C:\  ~/  /home/
+    r"(?<![^ ])[(\"']?(?:[A-Za-z]:[/\\]|~/|/[\w.-]+/)"
+    # Users\Ana Souza\
+    rf"(?:{_PATH_WORD}(?:{_PATH_SPACE}{_PATH_WORD}){{0,6}}[/\\])*"
+    # aula de redes.
+    rf"{_PATH_WORD}(?:(?:{_PATH_SPACE}{_PATH_WORD}){{1,2}}(?:(?<=[.,;:)\"'])|$))?(?![^ ])"
+)
 _WORDS = re.compile(r"[^ ]+ *| +")
-_WORDS_AND_COMMANDS = re.compile(rf"(?P<command>{_COMMAND}) *|{_WORDS.pattern}")
+_WORDS_AND_COMMANDS = re.compile(rf"(?P<command>{_COMMAND}|{_SPACED_PATH}) *|{_WORDS.pattern}")
 # A word that is kept on one line, like a command and with the same exception. Any other word may have a slash too.
 _LINK_OR_PATH = re.compile(
     r"(?!.*[<→✓])(?:"
