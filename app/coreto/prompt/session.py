@@ -460,7 +460,7 @@ class ChatSession:
     def paused_servers(self) -> list[str]:
         """If the supervisor reports that none of its servers runs, return the names of the paused ones."""
         names = self.stopped_servers()
-        faults = self._active_faults() or FaultsInForce((), ())
+        faults = self._active_faults() or FaultsInForce(roles=(), links=())
         return [role.name for role in faults.roles if role.name in names and role.state == "paused"]
 
     def refresh_names(self) -> None:

@@ -349,7 +349,9 @@ class OffsetRule:
         seconds = max(0.0, event.time - previous_round.time)
         for reading in event.clocks:
             previous_error = previous_round.errors.get(reading.name)
-            if reading.name == event.name or previous_error is None or reading.offset is None or reading.error is None:
+            if reading.name == event.name or previous_error is None:
+                continue
+            if reading.offset is None or reading.error is None:
                 continue
             drift = CLOCK_DRIFT + PPM * (self._drifts.get(reading.name, 0.0) + self._drifts.get(event.name, 0.0))
             # With errors of 1 ms in both rounds, 10 s apart: 1 + 1 + 10 (drift) + 4 (slack) = 16 ms.

@@ -102,7 +102,7 @@ class ConversationsRequest(ChatRequest):
 
 def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonObject:
     if not request.user:
-        tab.follow("", {})
+        tab.follow(user="", last_seq_by_topic={})
         return {}
     client = tab.chat.background
     # The subscription begins after the latest direct message. Read that before the list: a message that arrives between

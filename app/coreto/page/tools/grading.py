@@ -124,7 +124,12 @@ def serve_grading(
 ) -> None:
     """Serve until `must_stop` or a `KeyboardInterrupt`. `on_ready` gets the address with its key."""
     keys = Keys()
-    gate = RequestFilter(keys, (), (), lambda error: report_error(_("The check failed: {reason}", reason=repr(error))))
+    gate = RequestFilter(
+        keys,
+        own_addresses=(),
+        allowed_names=(),
+        report_error=lambda error: report_error(_("The check failed: {reason}", reason=repr(error))),
+    )
 
     @web.middleware
     async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -78,7 +78,8 @@ class Invitation(ServerPart):
             current_host = self.host_and_port.rpartition(":")[0]
             host = network_access.host if network_access.is_open else room_host(network_access.host or current_host)
             # Without a network, this computer has no address that a phone could reach.
-            if not network_access.is_open and host != current_host and (is_loopback(host) or not is_address(host)):
+            is_new_room_host = not network_access.is_open and host != current_host
+            if is_new_room_host and (is_loopback(host) or not is_address(host)):
                 self.host_and_port = ""
                 return {"error": "no_network"}
             try:

@@ -222,7 +222,9 @@ class Arrivals:
         if origin is Origin.ALREADY_SHOWN:
             return None
         # Messages of other conversations are only counted, unless they concern the user or all are to be shown.
-        if not (session.view.all or is_awaited_own or is_for_user or conversation == session.open_conversation):
+        concerns_user = is_awaited_own or is_for_user
+        is_in_view = session.view.all or conversation == session.open_conversation
+        if not (concerns_user or is_in_view):
             return None
         chat_message = _as_chat_message(message, is_own=is_awaited_own, mention=is_mention)
         session.shown_messages.append(chat_message)

@@ -420,7 +420,9 @@ def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Eve
         title, chain = explain_coordinator(session)
         steps = _without_middle([(event, describe_event(event)) for event in chain])
         return _event_table(title, steps), election_briefly(chain, journal.events())
-    if (topic == "clock" and not rest) or (topic == "down" and rest):
+    is_about_clock = topic == "clock" and not rest
+    is_about_role = topic == "down" and bool(rest)
+    if is_about_clock or is_about_role:
         title, chain = explain_role(session, rest) if rest else why_clock(journal.events())
         main_steps = history_briefly(chain, journal.events()) if rest else clock_briefly(chain)
         return _event_table(title, ((event, describe_event(event)) for event in chain)), main_steps

@@ -64,7 +64,8 @@ def execute(session: ChatSession, line: str) -> Result:
             session.name_dialogue.command_to_confirm = ""
             return Done(_("Nothing was sent or changed."))
         _report_dropped_command(session, pending_command, line)
-    if session.can_ask and looks_like_login(line) and not (session.user and session.open_conversation):
+    is_chatting = bool(session.user and session.open_conversation)
+    if session.can_ask and looks_like_login(line) and not is_chatting:
         line = f"/{line.strip()}"  # without the slash, the whole line with its code could be taken as a name
     banner_outcome = answer_banner(session, line)
     if isinstance(banner_outcome, Done):
@@ -103,7 +104,8 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
 
     `pending_command` is the line of the previous question. If it equals `line`, the user has confirmed it.
     """
-    if session.can_ask and not parsed.command.name and looks_like_login(line) and line != pending_command:
+    is_unconfirmed_message = not parsed.command.name and line != pending_command
+    if session.can_ask and is_unconfirmed_message and looks_like_login(line):
         session.pending_command = line
         return Done(
             _(
@@ -112,7 +114,7 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
             )
         )
     word = comparable(line.strip())
-    if session.is_watched and not parsed.command.name and word in FORGOTTEN_SLASH and line != pending_command:
+    if session.is_watched and is_unconfirmed_message and word in FORGOTTEN_SLASH:
         session.pending_command = line
         return Done(_("Commands begin with a slash: /{word}. To send the word itself, type it again.", word=word))
     if parsed.command.name == "invite" and session.control is not None and offer_protection(session, postponed=line):
@@ -167,7 +169,8 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
     except ClientError as error:
         if (error.code not in OUTAGES and error.rule != NO_REFERENCE) or isinstance(error, GivenUpError):
             raise
-        if name == "login" and session.is_watched and not session.user and "user" in parsed.arguments:
+        is_login_with_name = name == "login" and "user" in parsed.arguments
+        if is_login_with_name and session.is_watched and not session.user:
             session.postponed_login = parsed.arguments["user"]
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
             raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
@@ -205,13 +208,10 @@ def unsent_warnings(line: str, error: Exception) -> list[str]:
 
     Return an empty list if the line was a command or a code.
     """
-    if (
-        is_command(line)
-        or not line.strip()
-        or isinstance(error, CodeError)
-        or has_stray_code(line)
-        or looks_like_login(line)
-    ):
+    if is_command(line) or not line.strip():
+        return []
+    may_have_code = isinstance(error, CodeError) or has_stray_code(line) or looks_like_login(line)
+    if may_have_code:
         return []
     text = line.strip()
     if isinstance(error, ClientError) and error.code == "unknown":

@@ -182,7 +182,8 @@ def _is_left_out(argument: Argument, next_argument: Argument, rest: str) -> bool
         return rest[:1].isdecimal()
     if argument.kind == "number":
         return next_argument.kind == "choice" and rest.lower() in next_argument.choices
-    return argument.kind == "place" and next_argument.kind == "number" and rest.isascii() and rest.isdecimal()
+    is_number = rest.isascii() and rest.isdecimal()
+    return argument.kind == "place" and next_argument.kind == "number" and is_number
 
 
 def _is_whole_name(argument: Argument, rest: str) -> bool:

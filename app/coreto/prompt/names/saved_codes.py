@@ -82,7 +82,7 @@ def _read(path: Path) -> _CodeFile:
     with suppress(OSError), path.open(encoding="ascii", errors="replace") as file:
         code, _newline, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
         return _CodeFile(code, cluster.strip())
-    return _CodeFile("", "")
+    return _CodeFile(code="", cluster="")
 
 
 def is_on_own_disk(folder: Path) -> bool:

@@ -226,7 +226,8 @@ class TappedProject:
         this, because a number alone arrives as the first one. A container's name wins over a number."""
         words = rest.split()
         count = ROWS_DEFAULT
-        if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
+        ends_with_number = bool(words) and words[-1].isascii() and words[-1].isdecimal()
+        if ends_with_number and words[-1] not in self.run.containers:
             count = whole_number(words.pop(), ROWS_MAX) or 0
         if len(words) > 1 or not count:
             raise UsageError(_("Give the name of a container, and a number from 1 to {limit}.", limit=ROWS_MAX))

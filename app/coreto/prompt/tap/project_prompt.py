@@ -26,7 +26,8 @@ NEWS_SECONDS = 0.25
 def run_project_prompt(project: TappedProject, *, as_data: bool, is_plain: bool) -> int:
     """Execute lines until /quit or the end of the input. For a script, return the status of its first failure."""
     is_person = sys.stdin.isatty() and sys.stdout.isatty()
-    is_plain = is_plain or as_data or not is_person or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
+    can_edit_lines = is_person and os.environ.get("TERM", "").lower() not in DUMB_TERMINALS
+    is_plain = is_plain or as_data or not can_edit_lines
     columns = shutil.get_terminal_size().columns - 1 if is_person else 0
     status = 0
     line_source = nullcontext(prepare_input(stoppable_input(sys.stdin))) if is_plain else _terminal_lines(project)

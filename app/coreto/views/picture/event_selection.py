@@ -87,7 +87,8 @@ def select_events(events: Sequence[Event], filters: DiagramFilter) -> Selection:
 
 def _select_in_window(events: Sequence[Event], filters: DiagramFilter, window: Window) -> Selection:
     # Unless the user has set a filter, an election shows only the servers, and the messages of the category `election`.
-    if window.is_election and not (filters.kinds or filters.lanes or filters.entry or filters.channel):
+    has_filter = any((filters.kinds, filters.lanes, filters.entry, filters.channel))
+    if window.is_election and not has_filter:
         filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
     history = make_history(_drawable(events))
     if filters.by_the_book:

@@ -74,13 +74,8 @@ def group_by_command(events: Sequence[ev.FaultChanged]) -> list[list[ev.FaultCha
     """Group the network faults by the command that caused them. Every other fault is a group of its own."""
     groups: list[list[ev.FaultChanged]] = []
     for event in events:
-        group_start = groups[-1][0] if groups else None
-        if (
-            group_start is not None
-            and group_start.source
-            and event.source
-            and _is_from_same_command(group_start, event)
-        ):
+        follows_network_fault = bool(groups and groups[-1][0].source)
+        if event.source and follows_network_fault and _is_from_same_command(groups[-1][0], event):
             groups[-1].append(event)
         else:
             groups.append([event])

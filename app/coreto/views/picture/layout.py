@@ -191,8 +191,9 @@ def _lanes(selection: Selection) -> list[str]:
     roles = {event.lane: event.role for event in events if event.role != CLUSTER_ROLE}
     paired = {*history.send_position, *history.send_position.values()}
     for position, event in enumerate(events):
-        if isinstance(event, Message) and position not in paired and event.kind != "announcement" and event.peer:
-            roles.setdefault(event.peer, event.peer if event.peer in LANE_ORDER else "server")
+        if isinstance(event, Message) and position not in paired:
+            if event.kind != "announcement" and event.peer:
+                roles.setdefault(event.peer, event.peer if event.peer in LANE_ORDER else "server")
         elif isinstance(event, ev.RoleEnded | ev.RoleStarted):
             roles.setdefault(event.name, event.name if event.name in LANE_ORDER else "server")
     roles |= {name: host.role for name, host in hosts_of(selection.inferences).items() if name in roles}
@@ -271,13 +272,9 @@ class _RowAssigner:
         """Return the last row if the event can share it, or else a new one. An exclusive row holds only one event."""
         row = len(self.rows) - 1
         is_later = not self._times or time - self._times[-1] > TOGETHER_SECONDS
-        if (
-            is_later
-            or is_exclusive
-            or self._is_last_row_exclusive
-            or lane in self._lanes_in_last_row
-            or send_row == row
-        ):
+        forbids_sharing = is_exclusive or self._is_last_row_exclusive
+        follows_event_in_row = lane in self._lanes_in_last_row or send_row == row
+        if is_later or forbids_sharing or follows_event_in_row:
             row = self._add_row(time, is_exclusive=is_exclusive)
         self._lanes_in_last_row.add(lane)
         return row
