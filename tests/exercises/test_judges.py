@@ -1,10 +1,13 @@
 """The judges accept every correct program, and catch the mistakes that students make."""
 
 from operator import attrgetter
+from pathlib import Path
 
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.search import Search
+from coreto.exercises.solution import Solution
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
 from tests.support.variants import marked, nightly_unless_repeated, split_seeds
@@ -83,3 +86,10 @@ def test_store_after_a_report_is_lost_in_a_crash_between_them():
     level, failed_run = first_failure(solution_text("lamport", edits))
     assert level == 3
     assert any(step.kind.value == "crash" and step.subject is not None for step in failed_run.run.steps)
+
+
+def test_only_a_coordinator_that_re_elects_itself_gets_a_warning():
+    programs = {name: source for name, source in correct_programs().items() if "election" in name}
+    programs["restless"] = solution_text("majority-election", {' and self.role != "coordinator"': ""})
+    warned = [name for name, source in programs.items() if Search(Solution(Path("mine.py"), source)).warnings()]
+    assert warned == ["restless"]

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import zipfile
 
-from tests.support.exercises import solution_text
+from tests.support.exercises import ROOT, solution_text
 
 SET_ORDER = "''.join(set('abcdefghijklmnop'))"
 CLOCK_LINE = "self.clock = clock"
@@ -44,3 +44,7 @@ def try_exercises(run, folder):
     assert "olá ✓" in output
     assert "(Pdb) 42" in output
     assert "def advance_to" in output
+
+    (folder / "task.py").write_bytes((ROOT / "docs/en/exercises/two_phase_commit.py").read_bytes())
+    starter = json.loads(run("learn", "task.py", "--json"))["file"]
+    assert "has not decided" in run("simulate", starter, "--exercise", "task.py")

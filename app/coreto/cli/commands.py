@@ -583,7 +583,8 @@ JOURNAL_COMMANDS = (
 LAB_COMMANDS = (
     Command("learn", N_("list or open lessons and failure scenarios"), "teaching.learn:run_learn", (
         value("step", "STEP", None,
-              N_("a name from the list, or the file of your own lesson (default: show the list)"), nargs="?"),
+              N_("a name from the list, or the file of a teacher's own lesson or exercise (default: show the list)"),
+              nargs="?"),
         DATA, JSON,
     )),
     Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "",
@@ -774,14 +775,15 @@ COMMANDS = (
         switch("--json", N_("print a JSON line for each seed that fails, and a summary line at the end")),
         *under(
             N_("for an exercise"),
+            value("--exercise", "NAME|FILE", None,
+                  N_("the exercise that was due, or the file of a teacher's own; that file and the solutions run with "
+                     "your rights, like any program"), dest="due_exercise"),
             value("--level", "N", int, N_("test only this level of the exercise")),
             value("--page", "FILE", Path, N_("draw the exercise's failure in this HTML file")),
             DATA._replace(help=N_("data folder in which a solved exercise is remembered")),
         ),
         *under(
             N_("for a class"),
-            value("--exercise", "NAME", None, N_("the exercise that was due; a file for another one fails"),
-                  dest="due_exercise"),
             value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet"), dest="class_csv"),
             switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
         ),

@@ -4,7 +4,8 @@ In this package, the *learner* ("she") is the person who solves an exercise, and
 Read the modules in this order:
 
 1. `node`: the class that the learner extends.
-2. `catalogue`: the exercises. Each has levels, and one of the `judges`.
+2. `catalogue`: the exercises. Each has levels, and one of the `judges`. `loader` makes a further one from a
+   teacher's `exercise_file`, whose checks see an `observed_run`.
 3. `schedule`: the faults and requests of one run, drawn from a seed.
 4. `simulation`: runs her nodes through a schedule in virtual time, and records a `trace`.
    `node_driver` calls her code, and `network` carries the messages. `goal` and `flood` decide when a run ends.

@@ -1,8 +1,8 @@
 """Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
 
 `causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
-*story*, the summary that `story` makes of it, this keeps the steps that the story mentions. Otherwise it leaves out
-what only repeats earlier steps.
+*story*, the summary that `story` makes of it, with decisive events, this keeps the steps that the story mentions.
+Otherwise it leaves out what only repeats earlier steps.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
     by_number = {step.number: step for step in steps}
     faults = {kind.value for kind in FAULT_KINDS}
     kept = {step.number for step in steps if step.is_evidence or step.repetitions or step.kind in faults}
-    if story:
+    if any(event.is_decisive for event in story):
         kept |= {event.number for event in story if event.number}
         kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
     else:

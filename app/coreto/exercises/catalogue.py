@@ -13,6 +13,7 @@ an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. 
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from random import Random
 from typing import NamedTuple
@@ -49,8 +50,35 @@ from coreto.exercises.schedule import (
     power_cuts,
     restarts,
 )
-from coreto.exercises.strikes import LINK_HARMS, RESTART_HARMS, Harm, StrikeSource, draw_scattering, draw_strikes
-from coreto.texts import N_
+from coreto.exercises.strikes import (
+    DELAY_HARMS,
+    DUPLICATE_HARMS,
+    LOSS_HARMS,
+    RESTART_HARMS,
+    Harm,
+    StrikeSource,
+    draw_scattering,
+    draw_strikes,
+)
+from coreto.texts import N_, _
+
+_SOURCES_BY_FAULT: dict[str, tuple[FaultSource, ...]] = {
+    "losses": (losses,),
+    "delays": (delays,),
+    "duplicates": (duplicates,),
+    "restarts": (restarts, power_cuts),
+    "partitions": (partitions,),
+    "permanent-crashes": (),
+}
+FAULT_NAMES = tuple(_SOURCES_BY_FAULT)
+"""The faults that an exercise file can name. They are public, and never change."""
+_HARMS_BY_SOURCE: dict[FaultSource, tuple[Harm, ...]] = {
+    losses: LOSS_HARMS,
+    delays: DELAY_HARMS,
+    duplicates: DUPLICATE_HARMS,
+    restarts: RESTART_HARMS,
+    partitions: (Harm.PARTITION,),
+}
 
 
 class OccasionalRun(NamedTuple):
@@ -81,35 +109,47 @@ class Level(NamedTuple):
     def harms(self) -> list[Harm]:
         """The kinds of faults that an aimed run may use: those that the level's blind run has too."""
         harms = [Harm.KILL] if self.has_permanent_crashes else []
-        for source, source_harms in ((losses, LINK_HARMS), (restarts, RESTART_HARMS), (partitions, [Harm.PARTITION])):
+        for source, source_harms in _HARMS_BY_SOURCE.items():
             if source in self.fault_sources:
                 harms += source_harms
         return harms
 
 
 class Exercise(NamedTuple):
-    """An exercise. Its chapter and its starter file are in docs/en/exercises and docs/pt/exercises."""
+    """An exercise. Each of ours has a chapter and a starter file in docs/en/exercises and docs/pt/exercises."""
 
     name: str
     title: str
     lesson: str
-    """The name of the lesson that suggests this exercise."""
+    """The name of the lesson that suggests this exercise, if any."""
     judge: type[Judge]
     levels: tuple[Level, ...]
     blind_spot: str = ""
     """A warning about bugs that the judge often misses. It is printed when a solution passes."""
     aimed_runs: tuple[tuple[StrikeSource, ...], ...] = ((), (draw_strikes,), (draw_strikes,))
     """For each level, one source for each aimed run of a seed. Keep them so few that testing a whole exercise takes at
-    most 14 s of processor time."""
+    most 14 s of processor time. Further levels are like the last."""
+    text: str = ""
+    """The task of a teacher's own exercise. Ours have theirs in their starters."""
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether it has a chapter, a worked solution, and a place on the learning path."""
+        return not self.text
 
     @property
     def file_name(self) -> str:
-        return self.name.replace("-", "_") + ".py"
+        """The name of the starter. A teacher's file is often named after its exercise, so her starter is not."""
+        return self.name.replace("-", "_") + (".py" if self.is_ours else "_node.py")
+
+    def level_title(self, level_number: int) -> str:
+        title = self.levels[level_number - 1].title
+        return _(title) if self.is_ours else title
 
     def runs_per_seed(self, level_number: int) -> int:
         """Return how many runs every seed has, without the occasional ones."""
         # The 1 is the blind run.
-        return 1 + len(self.aimed_runs[level_number - 1]) + len(self.levels[level_number - 1].brief_runs)
+        return 1 + len(self._aimed_sources(level_number)) + len(self.levels[level_number - 1].brief_runs)
 
     def count_runs(self, level_number: int, seeds: range) -> int:
         occasional_runs = self.levels[level_number - 1].occasional_runs
@@ -118,15 +158,18 @@ class Exercise(NamedTuple):
 
     def draw_schedules(self, level_number: int, seed: int) -> list[Schedule]:
         """Return all runs of one seed, in the order in which the search tries them."""
-        schedules = [self.draw_schedule(level_number, seed)]
+        schedules = []
         level = self.levels[level_number - 1]
         # If the exercise has clients that post texts, a strike may also hand a node a new one (`REQUEST`).
         harms = level.harms + ([Harm.REQUEST] if self.judge.takes_texts else [])
         random = Random(f"{self.name}/{level_number}/{seed}/aimed")
-        for source in self.aimed_runs[level_number - 1]:
+        for source in self._aimed_sources(level_number):
             schedules.append(Schedule(seed, random.choice(AIMED_NODE_COUNTS), strikes=source(random, harms)))
         schedules += [source(random, seed) for source in level.brief_runs]
-        return schedules + [run.source(random, seed) for run in level.occasional_runs if run.is_in(seed)]
+        schedules += [run.source(random, seed) for run in level.occasional_runs if run.is_in(seed)]
+        if self.judge.has_requests_in_aimed_runs:
+            schedules = [self._with_requests(random, schedule) for schedule in schedules]
+        return [self.draw_schedule(level_number, seed), *schedules]
 
     def draw_schedule(self, level_number: int, seed: int) -> Schedule:
         """Return the blind run of one seed."""
@@ -136,8 +179,31 @@ class Exercise(NamedTuple):
         faults = draw_faults(random, schedule.nodes, level.fault_sources)
         if level.has_permanent_crashes:
             faults += permanent_crashes(random, self.judge.draw_permanent_victims(random, schedule.nodes))
-        schedule = replace(schedule, faults=faults)
+        return self._with_requests(random, replace(schedule, faults=faults))
+
+    def _aimed_sources(self, level_number: int) -> tuple[StrikeSource, ...]:
+        return self.aimed_runs[min(level_number, len(self.aimed_runs)) - 1]
+
+    def _with_requests(self, random: Random, schedule: Schedule) -> Schedule:
         return replace(schedule, requests=tuple(self.judge.draw_requests(random, schedule)))
+
+
+def name_in(word: str) -> str:
+    """Return `bully-election` also for `bully_election.py`."""
+    return word.removesuffix(".py").replace("_", "-")
+
+
+def level_with(title: str, faults: Collection[str]) -> Level:
+    """Return a level that has these of the `FAULT_NAMES`, and no other fault."""
+    sources = [source for name in FAULT_NAMES if name in faults for source in _SOURCES_BY_FAULT[name]]
+    if "restarts" in faults and "losses" in faults:
+        sources.append(forgetful_bridges)
+    return Level(
+        title,
+        tuple(sources),
+        has_permanent_crashes="permanent-crashes" in faults,
+        occasional_runs=(_TEARS,) if "restarts" in faults else (),
+    )
 
 
 _BAD_LINKS = (losses, delays, duplicates)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.limits import TOO_SLOW, Limits
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.worker_pool import WAKE_SECONDS, WorkerPool
@@ -43,6 +44,7 @@ class Assignment(NamedTuple):
     seeds: range
     exercise: str | None = None
     level: int | None = None
+    exercise_file: ExerciseFile | None = None
 
 
 @dataclass
@@ -59,12 +61,13 @@ class FileVerdict:
     failed_seed: int | None = None
     messages: float | None = None
     """The average number of messages that the nodes send in a run of level 1, if that level has passed."""
+    warnings: list[str] = field(default_factory=list)
 
     @property
     def result(self) -> str:
         if self.failure is None:
             return "passed"
-        return "no verdict" if self.failure.rule in (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED) else "failed"
+        return "no verdict" if self.failure.rule in (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, EXERCISE_MISTAKE) else "failed"
 
 
 def judge_class(
@@ -77,7 +80,7 @@ def judge_class(
     # At Ctrl-C, `cancellations` exits first and kills the child processes. Otherwise `threads` would wait for them.
     with ThreadPoolExecutor(jobs, "class") as threads, ExitStack() as cancellations:
         for hand_in in hand_ins:
-            pool = WorkerPool(Path(hand_in.name), hand_in.source, limits=limits)
+            pool = WorkerPool(Path(hand_in.name), hand_in.source, limits=limits, exercise_file=assignment.exercise_file)
             cancellations.callback(pool.cancel)
             futures.append(threads.submit(_judge_file, hand_in, assignment, pool))
         running = set(futures)
@@ -118,7 +121,8 @@ def _test_levels(verdict: FileVerdict, assignment: Assignment, pool: WorkerPool)
         if failed_run := pool.test_level(level, assignment.seeds):
             verdict.failed_level = level
             verdict.failed_seed = failed_run.schedule.seed
-            raise FailureError(failed_run.failure._replace(evidence=()))
+            raise FailureError(failed_run.failure._replace(evidence=(), reports=()))
         verdict.passed_levels.append(level)
         if level == 1:
             verdict.messages = pool.count_messages()
+    verdict.warnings = pool.warnings()

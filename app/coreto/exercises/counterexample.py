@@ -68,7 +68,7 @@ TIMERS_MAX = 8
 """Maximum timers that are listed for a node that is stuck."""
 STEPS_MAX = 200
 """With more steps than this, the ordinary ones in the middle are left out; see `tell`."""
-_STARTING = NodeState(True, {}, {}, [])
+_STARTING = NodeState(is_up=True, variables={}, disk={}, timers=[])
 """The state shown for a node whose `on_start` has not run yet. All nodes start at time 0, but one after the other."""
 
 
@@ -106,8 +106,8 @@ class ToldStep(msgspec.Struct, frozen=True):
     lines: list[int] = []
     """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
     path: str = ""
-    """`lines` and `repetitions` as a sentence. Only the steps of a round, and the evidence of a missed goal, have
-    it."""
+    """`lines` and `repetitions` as a sentence. Only the steps of a round, and the evidence of a missed goal or of a
+    teacher's check, have it."""
 
 
 class ToldEvent(NamedTuple):
@@ -200,6 +200,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     essential = {*marked, *counts, *(step for event in story for step in (event.step, event.step.cause))}
     remarks = _remarks(run, numbers)
     states = dict.fromkeys(range(1, node_count + 1), _STARTING)
+    has_evidence_paths = run.failure.is_late or bool(run.failure.reports)
     told_steps = []
     for step in run.steps:
         # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
@@ -213,6 +214,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
         is_in_middle = STEPS_MAX // 2 < numbers[step] <= len(numbers) - STEPS_MAX // 2
         if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
             continue
+        has_path = step in counts or (step in marked and has_evidence_paths)
         told_step = ToldStep(
             number=numbers[step],
             time=round(step.time, 3),
@@ -228,9 +230,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
             nodes=[_told_node(state) for state in states.values()],
             repetitions=counts.get(step, 0),
             lines=list(step.lines),
-            path=_path_sentence(step, counts.get(step, 0))
-            if step in counts or (step in marked and run.failure.is_late)
-            else "",
+            path=_path_sentence(step, counts.get(step, 0)) if has_path else "",
         )
         told_steps.append(told_step)
     return told_steps
@@ -244,13 +244,13 @@ def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
     """Return remarks on steps that need knowledge of other steps, such as "the client repeats it"."""
     assert run.failure is not None
     remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
-    texts = set()
+    request_ids = set()
     for step in run.steps:
-        # `text` is the chat message of a client's request, and None in any other step.
-        if text := step.text:
-            if text in texts:
+        # A repeated request is the same object. Two requests that are only equal come from different clients.
+        if step.kind is StepKind.REQUEST:
+            if id(step.subject) in request_ids:
                 remarks[step] = _("the client repeats it")
-            texts.add(text)
+            request_ids.add(id(step.subject))
     remarks |= _remarks_on_duplicates(run)
     remarks |= _remarks_on_disks(run)
     if run.failure.is_late:  # any other failure ends the run at once, perhaps before a planned restart
@@ -320,13 +320,13 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
 def _repetition_sentences(run: Run) -> Iterator[str]:
     """If the goal was missed, say how often a client has repeated each request that is among the evidence."""
     assert run.failure is not None
-    for text in [step.text for step in run.failure.evidence if run.failure.is_late]:
-        requests = [step for step in run.steps if text and step.text == text]
+    for named in run.failure.evidence if run.failure.is_late else ():
+        requests = [step for step in run.steps if step.kind is StepKind.REQUEST and step.subject is named.subject]
         if len(requests) > 1:
             yield _(
                 "The client kept repeating its request: {text} arrived {count} times, at the nodes {nodes}, and last "
                 "at {time} s.",
-                text=describe(text),
+                text=describe(named.text),
                 count=len(requests),
                 nodes=describe({step.node for step in requests}),
                 time=f"{requests[-1].time:.3f}",
@@ -367,7 +367,7 @@ def _sentence(step: Step, node_count: int) -> str:
         case StepKind.TIMER:
             return _("the timer {name} of node {node} fires", node=node, name=_short(subject))
         case StepKind.REQUEST:
-            return _("node {node} gets the request {request}", node=node, request=describe(subject))
+            return _("node {node} gets the request {request}", node=node, request=_short(describe(subject)))
         case StepKind.CRASH if subject is not None:
             return _("node {node} crashes, just before the store in line {line}", node=node, line=subject.line)
         case StepKind.CRASH:

@@ -24,6 +24,8 @@ HOLD_SECONDS_MIN, HOLD_SECONDS_MAX = 2.0, 20.0
 LONG_HOLD_PERIOD = 20
 """For one seed in this many, the run without `strikes` must hold the goal for `HOLD_SECONDS_MAX`. The longest timer can
 mislead: a node may count many short timers before it acts."""
+LONG_HOLD_SEED = LONG_HOLD_PERIOD // 2
+"""The first such seed."""
 
 
 class GoalWatch:
@@ -35,7 +37,7 @@ class GoalWatch:
         self._goal_seconds = AIMED_GOAL_SECONDS if schedule.strikes else GOAL_SECONDS
         if schedule.is_long:
             self._goal_seconds = LONG_GOAL_SECONDS
-        is_held_long = schedule.seed % LONG_HOLD_PERIOD == LONG_HOLD_PERIOD // 2 and not schedule.strikes
+        is_held_long = schedule.seed % LONG_HOLD_PERIOD == LONG_HOLD_SEED and not schedule.strikes
         self._hold_seconds_min = HOLD_SECONDS_MAX if is_held_long else HOLD_SECONDS_MIN
         self._met_since = math.inf
         """The time since which the goal has been met without a break; infinite while it is not met."""

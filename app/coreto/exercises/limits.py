@@ -20,12 +20,14 @@ import signal
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 from typing import IO, NamedTuple, NoReturn
 
+from coreto.exercises.exercise_file import ExerciseFile
 from coreto.exercises.monitor import Monitor
 from coreto.exercises.process_memory import limit_memory, peak_memory
 from coreto.exercises.schedule import Schedule
@@ -99,12 +101,23 @@ class Limits(NamedTuple):
 class Watchdog(Monitor):
     """Enforces the limits on this whole process."""
 
-    def __init__(self, path: Path, source: str, limits: Limits, report: Callable[[Failure], None]) -> None:
+    def __init__(
+        self,
+        path: Path,
+        source: str,
+        limits: Limits,
+        report: Callable[[Failure], None],
+        exercise_file: ExerciseFile | None = None,
+    ) -> None:
         """`report` gets the failure just before the process ends."""
         super().__init__(path)
         self._source = source
         self._limits = limits
         self._report = report
+        self._exercise_file = exercise_file
+        self._exercise_seconds = 0.0
+        """The time that the teacher's code has used in this run, estimated from the samples."""
+        self._sampled_at = time.process_time()
         self._is_parent_alive = _parent_probe()
         self._step_count = 0
         """Handlers that were called in all finished runs."""
@@ -141,6 +154,7 @@ class Watchdog(Monitor):
         self._step_count += self.call_count
         if self._step_count > self._limits.total_steps:
             self._end(self._limits.work_failure())
+        self._exercise_seconds = 0.0
         super().begin_run(schedule)
 
     def note_error(self, error: BaseException | None) -> None:
@@ -176,7 +190,10 @@ class Watchdog(Monitor):
         # From `Monitor`: `step` is the latest call of a handler, and `frames_in` keeps only the frames of her file,
         # innermost first. So no frames means that none of her code is running.
         step = self.step
-        frames = self.frames_in(sys._current_frames().get(threading.main_thread().ident or 0))
+        innermost_frame = sys._current_frames().get(threading.main_thread().ident or 0)
+        if self._exercise_file is not None:
+            self._sample_exercise(self._exercise_file, innermost_frame)
+        frames = self.frames_in(innermost_frame)
         if frames and memory > self._limits.memory_mib * MIB:
             self._end(self._limits.memory_failure(frames[0].f_lineno))
         if time.process_time() > self._limits.total_seconds:
@@ -189,6 +206,22 @@ class Watchdog(Monitor):
         if frames:
             self._sample_count += 1
             self._check_time(frames)
+
+    def _sample_exercise(self, file: ExerciseFile, innermost_frame: FrameType | None) -> None:
+        """End the process if the teacher's code is running, and has exceeded a limit."""
+        previous_time, self._sampled_at = self._sampled_at, time.process_time()
+        stack = traceback.walk_stack(innermost_frame)
+        frames = [frame for frame, _line in stack if frame.f_code.co_filename == file.file_name]
+        if not frames:
+            return
+        line = frames[0].f_lineno or frames[0].f_code.co_firstlineno
+        if self._memory > self._limits.memory_mib * MIB:
+            self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
+        # Code that waits uses no processor time, but must reach the limit after `WAITING_SECONDS_MAX` too.
+        seconds_min = self._limits.handler_seconds * SAMPLE_SECONDS / WAITING_SECONDS_MAX
+        self._exercise_seconds += max(self._sampled_at - previous_time, seconds_min)
+        if self._exercise_seconds > self._limits.handler_seconds:
+            self._end(file.time_mistake(self._limits.handler_seconds, line_of_loop(file.source, {line})))
 
     def _restart_count(self, step: Step | None) -> None:
         self._watched_step = step

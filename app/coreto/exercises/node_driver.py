@@ -146,7 +146,7 @@ class NodeDriver:
         elif step.kind is _TIMER:
             self._node.on_timer(self._timer_names[step.subject])  # type: ignore[arg-type]  # as she gave it
         else:
-            self._node.on_request(dict(step.subject))
+            self._node.on_request(unpack(_PACKER.pack(step.subject)))  # a deep copy, which she may change
 
     def _start(self) -> None:
         node_class = self._solution.node_class

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import hashlib
 import warnings
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 
 from coreto.exercises.catalogue import EXERCISES
@@ -28,8 +28,9 @@ class OurFile(Enum):
 class OurFiles:
     """`documents` are the files of the manual, by their paths. The starters' code is the same in both languages."""
 
-    def __init__(self, documents: Mapping[str, bytes]) -> None:
+    def __init__(self, documents: Mapping[str, bytes], other_starters: Iterable[str] = ()) -> None:
         self._kinds: dict[str | None, OurFile] = dict.fromkeys(FORMER_SOLUTIONS, OurFile.SOLUTION)
+        self._kinds |= dict.fromkeys(filter(None, map(fingerprint, other_starters)), OurFile.STARTER)
         for exercise in EXERCISES.values():
             for folder, kind in (("exercises", OurFile.SOLUTION), ("en/exercises", OurFile.STARTER)):
                 self._kinds[fingerprint(documents[f"{folder}/{exercise.file_name}"].decode())] = kind

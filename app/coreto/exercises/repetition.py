@@ -14,7 +14,7 @@ from collections.abc import Callable, Hashable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
-from coreto.exercises.trace import FAULT_KINDS, FLOOD, Run, Step, StepKind
+from coreto.exercises.trace import FAULT_KINDS, FLOOD, Poll, Run, Step, StepKind
 
 ROUND_STEPS_MAX = 16
 """A round shows each path once for each node. If that needs more steps than this, it shows each path only once."""
@@ -92,16 +92,18 @@ def _start_of_loop(run: Run, is_flood: bool) -> int:
 
 
 def _end_of_disturbances(run: Run, is_flood: bool) -> int:
-    """Return the position after the last start, fault, or request with a new text. A client's retry does not count."""
+    """Return the position after the last start, fault, or new request. A client's retry is the same object."""
     end = 0
     network_end = 0.0
-    texts = set()
+    request_ids = set()
     for position, step in enumerate(run.steps):
-        is_new_text = step.text is not None and step.text not in texts
-        texts.add(step.text)
+        is_request = step.kind is StepKind.REQUEST and not isinstance(step.subject, Poll)
+        is_new_request = is_request and id(step.subject) not in request_ids
+        if is_new_request:
+            request_ids.add(id(step.subject))
         if step.kind is StepKind.NETWORK and not is_flood:  # a flood can end the run before a fault is over
             network_end = max(network_end, step.subject.end)
-        if is_new_text or step.kind in (*FAULT_KINDS, StepKind.START) or step.time < network_end:
+        if is_new_request or step.kind in (*FAULT_KINDS, StepKind.START) or step.time < network_end:
             end = position + 1
     return end
 

@@ -11,33 +11,45 @@ from collections.abc import Callable, Iterable
 from itertools import zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE, ExerciseFile
+from coreto.exercises.goal import LONG_HOLD_SEED
+from coreto.exercises.judges.judge import Judge
+from coreto.exercises.loader import load_exercise
 from coreto.exercises.schedule import Schedule
 from coreto.exercises.shrinking import FailedRun, has_searched_enough, length_of, shrink
 from coreto.exercises.simulation import simulate
 from coreto.exercises.solution import Solution
-from coreto.exercises.story import ELECTION_RULES
 from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send
 from coreto.texts import _
+from coreto.texts.user_text import excerpt
 
 REPEATED_SEEDS = 2
 """The first seeds of each level run twice, to see whether the solution is repeatable."""
 COUNTED_SEEDS, COUNTED_SECONDS = range(10), 2.0
 """`count_messages` uses these seeds of level 1, and counts until this many seconds after the last request. No run ends
 sooner, so all solutions are counted over the same time."""
+FIRST_SEEDS = range(10)
 
 SeedResult = tuple[int, FailedRun | None]
 """A seed, and its failure if it has one."""
 
 
-def exercise_of(solution: Solution) -> Exercise:
-    """Return the exercise that the solution's class names."""
+def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -> Exercise:
+    """Return the exercise of the teacher's file, or else the one that the solution's class names."""
     name = getattr(solution.node_class, "exercise", None)
+    if exercise_file is not None:
+        exercise = load_exercise(exercise_file)
+        if isinstance(name, str) and name != exercise.name:
+            sentence = _("This file is for {name}, but {due} was due.", name=excerpt(name), due=exercise.name)
+            raise FailureError(Failure("exercise", sentence, line=solution.line_of("exercise")))
+        return exercise
     if isinstance(name, str) and name in EXERCISES:
-        return EXERCISES[name]
+        return load_exercise(name)
     sentence = _(
         'The class must name its exercise, as in exercise = "lamport". The exercises are: {names}.',
         names=", ".join(EXERCISES),
     )
+    sentence += " " + _("For a teacher's own exercise, name its file: --exercise FILE.")
     line = solution.line_of("exercise") or solution.line_of(solution.node_class.__name__)
     raise FailureError(Failure("exercise", sentence, line=line))
 
@@ -59,15 +71,33 @@ def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
 class Search:
     """Tests one solution in this process; `WorkerPool` does so in others, for a file that needs limits.
 
-    Its methods raise `FailureError` if the nodes share state, or a run cannot be repeated.
+    Its methods raise `FailureError` if the nodes share state, a run cannot be repeated, or the exercise has a mistake.
     """
 
-    def __init__(self, solution: Solution) -> None:
+    def __init__(self, solution: Solution, exercise_file: ExerciseFile | None = None) -> None:
         self.solution = solution
-        self.exercise = exercise_of(solution)
+        self.exercise = exercise_of(solution, exercise_file)
 
     def exercise_name(self) -> str:
         return self.exercise.name
+
+    def exercise_for_parent(self) -> Exercise:
+        """Return the exercise without a teacher's code, which may run only in a worker."""
+        return self.exercise if self.exercise.is_ours else self.exercise._replace(judge=Judge)
+
+    def draw_schedule(self, level: int, seed: int) -> Schedule:
+        return self.exercise.draw_schedule(level, seed)
+
+    def passes_first_seeds(self) -> bool:
+        """Try the blind runs of a few seeds in each level, without shrinking."""
+        levels = range(1, len(self.exercise.levels) + 1)
+        runs = [self._checked_run(self.draw_schedule(level, seed)) for level in levels for seed in FIRST_SEEDS]
+        return all(run.failure is None for run in runs)
+
+    def warnings(self) -> list[str]:
+        judge = self.exercise.judge(self.draw_schedule(1, LONG_HOLD_SEED))
+        self._simulate(judge)
+        return judge.warnings()
 
     def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
         """Return the shortest failure that was found, or None if all seeds pass."""
@@ -85,7 +115,7 @@ class Search:
         A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
         """
         for schedule in self.exercise.draw_schedules(level, seed):
-            run = self._run(schedule)
+            run = self._checked_run(schedule)
             if run.failure is not None or is_repeated:
                 # A run with endless traffic has too many steps to record the state after each.
                 is_flood = run.failure is not None and run.failure.rule == FLOOD
@@ -121,17 +151,28 @@ class Search:
             count += sum(isinstance(action, Send) for step in steps for action in step.actions)
         return count / len(COUNTED_SEEDS)
 
+    def _checked_run(self, schedule: Schedule) -> Run:
+        """Raise a mistake of the exercise. Shrinking skips such a run instead: the teacher has not asked for it."""
+        run = self._run(schedule)
+        if run.failure is not None and run.failure.rule == EXERCISE_MISTAKE:
+            raise FailureError(run.failure)
+        return run
+
     def _run(self, schedule: Schedule, *, is_inspected: bool = False) -> Run:
+        return self._simulate(self.exercise.judge(schedule), is_inspected=is_inspected)
+
+    def _simulate(self, judge: Judge, *, is_inspected: bool = False) -> Run:
         solution = self.solution
-        solution.monitor.begin_run(schedule)
+        solution.monitor.begin_run(judge.schedule)
         with solution.console.as_standard_streams():
-            return simulate(solution, self.exercise.judge(schedule), is_inspected=is_inspected)
+            return simulate(solution, judge, is_inspected=is_inspected)
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None
         # The passed lines are needed to find a loop (`repetition`), and to sum up the failure (`story`).
-        needs_lines = run.failure.is_late or run.failure.rule in (FLOOD, *ELECTION_RULES) or bool(run.failure.texts)
-        failed_run = self.inspect(shrink(schedule, run.failure, self._run, len(run.steps)), is_traced=needs_lines)
+        needs_lines = run.failure.is_from_judge or run.failure.rule == FLOOD
+        shrunk = shrink(schedule, run.failure, self._run, len(run.steps), self.exercise.judge)
+        failed_run = self.inspect(shrunk, is_traced=needs_lines)
         if failed_run is None:
             raise _not_repeatable(self.solution)
         return failed_run

@@ -11,9 +11,10 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from coreto.exercises.causes import SHORT_STEPS, relevant_steps
+from coreto.exercises.judges.judge import Judge
 from coreto.exercises.schedule import NODE_COUNTS, Crash, Fault, LinkFault, Schedule
 from coreto.exercises.strikes import Strike, Victims
-from coreto.exercises.trace import FLOOD, Failure, Run
+from coreto.exercises.trace import FLOOD, TOO_MANY_REPORTS, Failure, Run
 
 EXTRA_SEEDS, FAILURES_MAX = 30, 6
 """After the first failure, the search tries at most this many further seeds, and collects at most this many
@@ -21,7 +22,7 @@ failures."""
 SHRINK_STEPS_MIN, SHRINK_STEPS_MAX = 30_000, 100_000
 SHRINK_RUNS = 60
 """Shrinking may simulate this many times the steps of the failed run, but between `SHRINK_STEPS_MIN` and `…_MAX`."""
-COSTLY_RULES = ("endless-loop", FLOOD)
+COSTLY_RULES = ("endless-loop", FLOOD, TOO_MANY_REPORTS)
 """Kinds of failure (`Failure.rule`) whose runs are slow. After one, the search tries no further seeds."""
 
 
@@ -33,7 +34,13 @@ class FailedRun(NamedTuple):
     failure: Failure
 
 
-def shrink(schedule: Schedule, failure: Failure, simulate: Callable[[Schedule], Run], step_count: int = 0) -> Schedule:
+def shrink(
+    schedule: Schedule,
+    failure: Failure,
+    simulate: Callable[[Schedule], Run],
+    step_count: int = 0,
+    judge: type[Judge] = Judge,
+) -> Schedule:
     """Return the simplest schedule that was found to fail with the same `Failure.rule`.
 
     Each simpler schedule that fails becomes the new starting point. `step_count` is the length of the failed run.
@@ -41,13 +48,13 @@ def shrink(schedule: Schedule, failure: Failure, simulate: Callable[[Schedule], 
     steps_left = min(max(SHRINK_RUNS * step_count, SHRINK_STEPS_MIN), SHRINK_STEPS_MAX)
     if failure.rule == FLOOD:  # detect the growing traffic early, so that each attempt is short
         schedule = replace(schedule, expects_flood=True)
-    candidates = _simpler_schedules(schedule)
+    candidates = _simpler_schedules(schedule, judge)
     while steps_left > 0 and (candidate := next(candidates, None)):
         run = simulate(candidate)
         steps_left -= len(run.steps)
         if run.failure is not None and run.failure.rule == failure.rule:
             schedule = candidate
-            candidates = _simpler_schedules(schedule)
+            candidates = _simpler_schedules(schedule, judge)
     return schedule
 
 
@@ -65,14 +72,15 @@ def has_searched_enough(failed_runs: list[FailedRun], seed: int) -> bool:
     return length_of(newest) <= SHORT_STEPS
 
 
-def _simpler_schedules(schedule: Schedule) -> Iterator[Schedule]:
+def _simpler_schedules(schedule: Schedule, judge: type[Judge]) -> Iterator[Schedule]:
     """Yield schedules with less in them. Within each kind, those that remove the most come first."""
     if schedule.node_count > min(NODE_COUNTS):
-        yield _without_highest_node(schedule)
+        yield _without_highest_node(schedule, judge)
     for start, stop in _slices(len(schedule.faults)):
         yield replace(schedule, faults=schedule.faults[:start] + schedule.faults[stop:])
-    for start, stop in _slices(len(schedule.requests)):
-        yield replace(schedule, requests=schedule.requests[:start] + schedule.requests[stop:])
+    if judge.can_omit_requests(schedule):
+        for start, stop in _slices(len(schedule.requests)):
+            yield replace(schedule, requests=schedule.requests[:start] + schedule.requests[stop:])
     for start, stop in _slices(len(schedule.strikes)):
         yield replace(schedule, strikes=schedule.strikes[:start] + schedule.strikes[stop:])
     for index, strike in enumerate(schedule.strikes):
@@ -98,11 +106,11 @@ def _slices(length: int) -> Iterator[tuple[int, int]]:
         size //= 2
 
 
-def _without_highest_node(schedule: Schedule) -> Schedule:
+def _without_highest_node(schedule: Schedule, judge: type[Judge]) -> Schedule:
     node = schedule.node_count
     faults = tuple(fault for fault in schedule.faults if not _involves(fault, node))
-    requests = tuple(request for request in schedule.requests if node not in (request.node, request.content.get("to")))
-    smaller = replace(schedule, node_count=node - 1, requests=requests)
+    smaller = replace(schedule, node_count=node - 1)
+    smaller = replace(smaller, requests=tuple(judge.requests_for_fewer_nodes(smaller)))
     # Drop the permanent crashes, which could make the goal impossible: fewer nodes tolerate fewer of them, and in the
     # Berkeley exercise a victim could now be the highest node, which must stay up to coordinate.
     return replace(smaller, faults=tuple(fault for fault in faults if not _is_permanent(fault)))

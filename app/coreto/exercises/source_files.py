@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 from coreto.texts import _
@@ -12,11 +13,27 @@ from coreto.texts.user_text import UnreadableError, read_file
 FILE_BYTES_MAX = 200_000
 NOTEBOOK_BYTES_MAX = 20_000_000
 """A notebook also holds its output, with pictures."""
+PYTHON_ENDINGS = (".py", ".py.txt")
+"""Notepad may add `.txt` to the name of a file that it saves."""
 NOTEBOOK_ENDING = ".ipynb"
 _PYTHON_CELL_MAGICS = ("%%writefile", "%%file", "%%time", "%%capture")
 """A cell that begins with one of these still contains Python. Other `%%` cells, such as `%%bash`, are skipped."""
 _NOTEBOOK_COMMAND = re.compile(r"^(?=!|%%?[a-z])", re.MULTILINE)
 """The start of a line such as `!coreto simulate` or `%pip install`, which is no Python."""
+_OTHER_LANGUAGES = {
+    ".c": "C", ".cc": "C++", ".cpp": "C++", ".cs": "C#", ".dart": "Dart", ".erl": "Erlang", ".ex": "Elixir",
+    ".go": "Go", ".hs": "Haskell", ".java": "Java", ".jl": "Julia", ".js": "JavaScript", ".kt": "Kotlin",
+    ".lua": "Lua", ".mjs": "JavaScript", ".php": "PHP", ".rb": "Ruby", ".rs": "Rust", ".scala": "Scala",
+    ".swift": "Swift", ".ts": "TypeScript",
+}  # fmt: skip
+
+
+def other_language_sentence(paths: Iterable[Path]) -> str | None:
+    """Name the first of these files whose ending belongs to another programming language."""
+    for path in paths:
+        if name := _OTHER_LANGUAGES.get(path.suffix.lower()):
+            return _("{file} is written in {name}. A solution must be in Python.", file=path.name, name=name)
+    return None
 
 
 def read_source(path: Path) -> str:

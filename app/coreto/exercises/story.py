@@ -1,6 +1,8 @@
 """Sums up a failed run in a few lines, its *story*, which is printed with the diagram of its steps.
 
-A story exists for two kinds of failure. If a *text* (a client's chat message) was lost, replaced or doubled, it follows
+A story lists the steps that the judge has named, and two kinds of failure get a longer one.
+
+If a *text* (a client's chat message) was lost, replaced or doubled, it follows
 that text through the nodes' disks. If an election went wrong, it shows the messages that led to each result. Each
 `Event` names its step, and the line of the learner's file, after that of the call which led there:
 
@@ -25,7 +27,7 @@ from typing import NamedTuple
 
 from coreto.exercises.disk_copies import DiskCopies
 from coreto.exercises.node_driver import unpack
-from coreto.exercises.trace import Report, Run, Send, Step, StepKind, Store
+from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
@@ -70,6 +72,8 @@ def story_of(run: Run, source: str) -> list[Event]:
         events = list(teller.chat_events(run.failure.texts))
     elif run.failure.rule in ELECTION_RULES:
         events = list(teller.election_events())
+    elif run.failure.is_from_judge:
+        return list(_evidence_events(run.failure))[-EVENTS_MAX:]
     else:
         return []
     positions = {step: position for position, step in enumerate(run.steps)}
@@ -373,6 +377,25 @@ class _Teller:
         return {name: text for name, text in variables.items() if not before or before.variables.get(name) != text}
 
 
+def _evidence_events(failure: Failure) -> Iterator[Event]:
+    """Yield the steps that the judge has named. None is decisive: the bug shows there, but may lie anywhere before."""
+    reports = failure.reports or [_last_report(step) if _reports(step) else None for step in failure.evidence]
+    for step, report in sorted(zip(failure.evidence, reports, strict=True), key=lambda pair: pair[0].time):
+        if report is not None:
+            sentence = _report_sentence(step, report)
+        elif step.kind is StepKind.REQUEST:
+            sentence = _(
+                "node {node} gets the request {request}", node=step.node, request=_short(describe(step.subject))
+            )
+        elif step.kind is StepKind.CRASH:
+            sentence = _("node {node} crashes", node=step.node)
+        elif step.kind is StepKind.RESTART:
+            sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+        else:
+            continue
+        yield Event(step, report.line if report else None, sentence + _of_lines(step), is_decisive=False)
+
+
 def _send_event(arrival: Step, subject: str = "") -> Event:
     """Return the event of sending the message that arrives in this step."""
     assert arrival.cause is not None
@@ -390,9 +413,12 @@ def _send_event(arrival: Step, subject: str = "") -> Event:
 
 def _report_event(step: Step, remark: str = "") -> Event:
     report = _last_report(step)
+    return Event(step, report.line, _report_sentence(step, report) + remark)
+
+
+def _report_sentence(step: Step, report: Report) -> str:
     values = _assignments({name: describe(value) for name, value in report.result.items()})
-    sentence = _("node {node} reports {values}", node=step.node, values=values)
-    return Event(step, report.line, sentence + remark)
+    return _("node {node} reports {values}", node=step.node, values=values)
 
 
 def _reports(step: Step) -> list[Report]:

@@ -131,10 +131,10 @@ class Strike(NamedTuple):
     """0 for a strike that waits for its turn. With n > 0 it is a reflex, and comes at the n-th cue of its kind."""
 
 
-LINK_HARMS = (
-    *(Harm.ISOLATE, Harm.MUTE, Harm.DEAFEN, Harm.OMIT),
-    *(Harm.HOLD_SENT, Harm.HOLD_ANSWERS, Harm.COPY_ANSWERS, Harm.REPLAY),
-)
+LOSS_HARMS = (Harm.ISOLATE, Harm.MUTE, Harm.DEAFEN, Harm.OMIT)
+DELAY_HARMS = (Harm.HOLD_SENT, Harm.HOLD_ANSWERS)
+DUPLICATE_HARMS = (Harm.COPY_ANSWERS, Harm.REPLAY)
+LINK_HARMS = (*LOSS_HARMS, *DELAY_HARMS, *DUPLICATE_HARMS)
 RESTART_HARMS = (Harm.CRASH, Harm.INTERRUPT, Harm.TEAR, Harm.ABANDON)
 STRIKES_MIN, STRIKES_MAX = 4, 9
 """The range of the number of strikes that `draw_strikes` draws."""

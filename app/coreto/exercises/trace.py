@@ -63,6 +63,10 @@ class Report:
 Action = Send | SetTimer | CancelTimer | Store | Report
 
 
+class Poll(dict[str, Any]):
+    """A request with which a judge only reads a node's state, at every tick."""
+
+
 class StepKind(Enum):
     """What causes a step. The values appear in the output of `coreto simulate --json`."""
 
@@ -78,6 +82,7 @@ class StepKind(Enum):
 FAULT_KINDS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
 FLOOD = "flood"
 """The `Failure.rule` of a run whose traffic grows without end."""
+TOO_MANY_REPORTS = "too-many-reports"
 
 
 class NodeState(NamedTuple):
@@ -125,7 +130,7 @@ class Step:
 
     @property
     def text(self) -> str | None:
-        """The text that a client has posted in this step, if any."""
+        """In our exercises: the text that a client has posted in this step, if any."""
         return self.subject.get("text") if self.kind is StepKind.REQUEST else None
 
 
@@ -144,6 +149,14 @@ class Failure(NamedTuple):
     texts: tuple[str, ...] = ()
     """The chat messages that the sentence is about: one that was lost or doubled, and perhaps one that took its
     place."""
+    reports: tuple[Report | None, ...] = ()
+    """For each step of the evidence: the report that is meant, or None for the step itself. If this is empty, each
+    step's last report is meant."""
+
+    @property
+    def is_from_judge(self) -> bool:
+        """False for a flood, and for a failure in one line of her code, such as an exception."""
+        return self.line is None and self.rule != FLOOD
 
 
 class Run(NamedTuple):

@@ -19,13 +19,15 @@ import traceback
 from pathlib import Path
 from typing import IO, Any, NamedTuple, TextIO
 
+from coreto.exercises.exercise_file import ExerciseFile
 from coreto.exercises.limits import Limits, Watchdog
 from coreto.exercises.schedule import Schedule
 from coreto.exercises.search import Search
 from coreto.exercises.simulation import collect_garbage_less_often
 from coreto.exercises.solution import Solution
+from coreto.exercises.source_files import other_language_sentence
 from coreto.exercises.trace import Failure, FailureError
-from coreto.texts import activate
+from coreto.texts import _, activate
 
 REPLY_MARK = b"reply "
 
@@ -39,6 +41,7 @@ class Setup(NamedTuple):
     language: str
     terminal_encoding: str | None = None
     """Set only for the worker in which her `print` and `breakpoint` work. The others have no terminal."""
+    exercise_file: ExerciseFile | None = None
 
 
 class Refused(NamedTuple):
@@ -91,18 +94,31 @@ def _serve(tasks: IO[bytes], replies: IO[bytes]) -> None:
     def report_limit(failure: Failure) -> None:
         _reply(replies, Stopped(failure, watchdog.schedule, watchdog.call_count))
 
-    watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit)
+    watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit, setup.exercise_file)
     watchdog.start(replies)
     search = None
     while True:
         method, arguments = pickle.load(tasks)
         try:
-            search = search or Search(Solution(setup.path, setup.source, watchdog, _terminal(setup.terminal_encoding)))
+            search = search or Search(_load_solution(setup, watchdog), setup.exercise_file)
             _reply(replies, method(search, *arguments))
         except FailureError as error:
             _reply(replies, Refused(error.failure))
         except MemoryError as error:  # her objects fill the memory, although the error came in Coreto's code
             watchdog.note_error(error)
+
+
+def _load_solution(setup: Setup, watchdog: Watchdog) -> Solution:
+    """If the file was never meant as a solution in Python, say that instead of Python's error."""
+    try:
+        return Solution(setup.path, setup.source, watchdog, _terminal(setup.terminal_encoding))
+    except FailureError as error:
+        sentence = other_language_sentence([setup.path])
+        if error.failure.rule == "class" and ExerciseFile(setup.path, setup.source).seems_exercise:
+            sentence = _("This is an exercise, not a solution. `coreto learn FILE` writes its starter.")
+        if sentence is None:
+            raise
+        raise FailureError(Failure(error.failure.rule, sentence)) from None
 
 
 def _reply(replies: IO[bytes], reply: object) -> None:

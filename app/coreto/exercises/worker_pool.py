@@ -20,7 +20,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Self, TextIO, TypeVar
 
-from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.catalogue import Exercise
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.limits import MIB, TOO_SLOW, Limits
 from coreto.exercises.process_memory import physical_memory
 from coreto.exercises.schedule import Schedule
@@ -59,8 +60,15 @@ def result_of(future: Future[Result]) -> Result:
 class WorkerPool:
     """Its methods raise `FailureError` if the file cannot be judged. Workers start when they are needed."""
 
-    def __init__(self, path: Path, source: str, jobs: int = 1, limits: Limits = DEFAULT_LIMITS) -> None:
-        self._setup = Setup(path, source, limits, language())
+    def __init__(
+        self,
+        path: Path,
+        source: str,
+        jobs: int = 1,
+        limits: Limits = DEFAULT_LIMITS,
+        exercise_file: ExerciseFile | None = None,
+    ) -> None:
+        self._setup = Setup(path, source, limits, language(), exercise_file=exercise_file)
         self._jobs = jobs
         self._threads = ThreadPoolExecutor(jobs, "exercise")
         """Each task occupies one of these threads, which passes it to a worker and waits for the result."""
@@ -92,7 +100,22 @@ class WorkerPool:
     @cached_property
     def exercise(self) -> Exercise:
         """The exercise that the learner's file solves. A worker must load the file to find that out."""
-        return EXERCISES[result_of(self._submit(Search.exercise_name))]
+        exercise: Exercise = result_of(self._submit(Search.exercise_for_parent))
+        return exercise
+
+    def draw_schedule(self, level: int, seed: int) -> Schedule:
+        schedule: Schedule = result_of(self._submit(Search.draw_schedule, level, seed))
+        return schedule
+
+    def passes_first_seeds(self) -> bool:
+        return bool(result_of(self._submit(Search.passes_first_seeds)))
+
+    def warnings(self) -> list[str]:
+        """Return the judge's remarks on a solution that has passed. Their run never changes the verdict."""
+        try:
+            return list(result_of(self._submit(Search.warnings)))
+        except FailureError:
+            return []
 
     def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
         """Return the shortest failure that was found, or None if all seeds pass."""
@@ -155,7 +178,7 @@ class WorkerPool:
         `seed_schedule` only serves to name the seed.
         """
         # The file gets no verdict, so there is no failed run to show.
-        if stopped.failure.rule == TOO_SLOW:
+        if stopped.failure.rule in (TOO_SLOW, EXERCISE_MISTAKE):
             raise FailureError(stopped.failure)
         if stopped.schedule is not None:
             with suppress(FailureError):

@@ -102,19 +102,27 @@ class WorkerProcess:
             raise KeyboardInterrupt
         if "Traceback (most recent call last)" in output:  # the worker failed to start
             return Crashed(output)
-        file_name = str(self._setup.path.absolute()).encode("ascii", "backslashreplace").decode()
-        # `faulthandler` has printed the stack, the innermost frame first, if Python crashed or the timer of `limits`
-        # expired.
-        her_frame = re.search(rf'File "{re.escape(file_name)}", line (\d+)', output)
-        line = int(her_frame[1]) if her_frame else None
         if sys.platform == "win32":
             has_timed_out = "Timeout (" in output
         else:
             has_timed_out = status == -signal.SIGPROF
-        if has_timed_out:
-            return Stopped(self._setup.limits.time_failure(line))
+        limits, file = self._setup.limits, self._setup.exercise_file
         sentence = _("Python ended with status {status} while it ran your code.", status=status)
+        if file is not None and (line := _line_in_stack(file.path, output)):
+            return Stopped(
+                file.time_mistake(limits.handler_seconds, line) if has_timed_out else file.mistake(sentence, line)
+            )
+        line = _line_in_stack(self._setup.path, output)
+        if has_timed_out:
+            return Stopped(limits.time_failure(line))
         return Stopped(Failure(PYTHON_ENDED, sentence, line=line))
+
+
+def _line_in_stack(path: Path, output: str) -> int | None:
+    """`faulthandler` prints the stack, innermost frame first, if Python crashes or the timer of `limits` expires."""
+    file_name = str(path.absolute()).encode("ascii", "backslashreplace").decode()
+    frame = re.search(rf'File "{re.escape(file_name)}", line (\d+)', output)
+    return int(frame[1]) if frame else None
 
 
 def _start(tasks: int, terminal: int | None) -> subprocess.Popen[bytes]:

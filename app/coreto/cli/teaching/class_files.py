@@ -18,15 +18,12 @@ from typing import NamedTuple
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.exercises.class_verdicts import HandIn
 from coreto.exercises.source_clues import may_have_node
-from coreto.exercises.source_files import NOTEBOOK_ENDING, read_source
+from coreto.exercises.source_files import NOTEBOOK_ENDING, PYTHON_ENDINGS, other_language_sentence, read_source
 from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, unpack
 from coreto.tools.check.classes.hand_ins import NESTING_MAX
 from coreto.tools.compose.folders import RESULTS_MARKER, files_in, is_litter, natural_sort_key
-
-PYTHON_ENDINGS = (".py", ".py.txt")
-"""Notepad may add `.txt` to the name of a file that it saves."""
 
 
 class Content(Enum):
@@ -136,7 +133,8 @@ def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:
         unpack(path, folder)
         files = _read(folder, name, nesting)
     if not any(_is_code(file.name) or file.content is Content.UNREADABLE for file in files):
-        raise ArchiveError(_("{file} contains no Python file.", file=path.name))
+        other_language = other_language_sentence(file.name for file in files)
+        raise ArchiveError(other_language or _("{file} contains no Python file.", file=path.name))
     return files
 
 

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.cli.teaching.class_files import ClassFile, Content, in_order
-from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.our_files import OurFile, OurFiles
 from coreto.exercises.source_clues import imported_names
+from coreto.exercises.source_files import other_language_sentence
 from coreto.texts import _
 from coreto.tools.check.classes.archives import archive_ending
 from coreto.tools.compose.folders import name_list, natural_sort_key
@@ -24,7 +25,6 @@ NO_NODE, OUR_SOLUTION = "no-node", "our-solution"
 """The values of `Entry.rule` for a row that has nothing to judge: no solution was found, or only Coreto's own."""
 MANUAL_FOLDER = "exercises"
 """The folder of our files in a saved manual."""
-_EXERCISE_STEMS = {Path(exercise.file_name).stem for exercise in EXERCISES.values()}
 
 
 class Entry(NamedTuple):
@@ -39,14 +39,15 @@ class Entry(NamedTuple):
     """Why there is nothing to judge: `NO_NODE` or `OUR_SOLUTION`."""
 
 
-def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles) -> list[Entry]:
+def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles, due: Exercise | None = None) -> list[Entry]:
     """Return the rows in the order of their names."""
+    starter_stems = {Path(exercise.file_name).stem for exercise in (*EXERCISES.values(), due) if exercise}
     entries: list[Entry] = []
     for root, files in files_by_root.items():
         solutions = [file for file in files if file.content is Content.NODE]
         ours = {file.name: kind for file in solutions if (kind := our_files.recognize(file.source))}
         own_names = [file.name for file in solutions if not _is_from_manual(file.name, ours)]
-        for hand_in, own_files in _hand_ins(root, files, own_names).items():
+        for hand_in, own_files in _hand_ins(root, files, own_names, starter_stems).items():
             entries += _entries(hand_in, in_order(own_files), ours)
     # A module that a solution imports from its folder is no hand-in of its own.
     helpers = _helper_names([entry.file for entry in entries if entry.file])
@@ -54,7 +55,9 @@ def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles) -> l
     return sorted(entries, key=lambda entry: natural_sort_key(entry.name))
 
 
-def _hand_ins(root: Path, files: list[ClassFile], solution_names: list[Path]) -> dict[Path, list[ClassFile]]:
+def _hand_ins(
+    root: Path, files: list[ClassFile], solution_names: list[Path], starter_stems: set[str]
+) -> dict[Path, list[ClassFile]]:
     """Group the files by their hand-in.
 
     A learning platform may have wrapped the class in further folders or archives. So descend while a folder has only
@@ -62,7 +65,9 @@ def _hand_ins(root: Path, files: list[ClassFile], solution_names: list[Path]) ->
     folder with one student's solutions, everything is one hand-in.
     """
     folder = root
-    while files and all(file.name != folder for file in files) and not _is_one_students(folder, solution_names):
+    while files and all(file.name != folder for file in files):
+        if _is_one_students(folder, solution_names, starter_stems):
+            break
         children = {file.name: folder / file.name.relative_to(folder).parts[0] for file in files}
         if len(set(children.values())) == 1:
             folder = children[files[0].name]
@@ -80,9 +85,9 @@ def _hand_ins(root: Path, files: list[ClassFile], solution_names: list[Path]) ->
     return {_without_ending(folder) if is_file else folder: files} if files else {}
 
 
-def _is_one_students(folder: Path, solution_names: list[Path]) -> bool:
+def _is_one_students(folder: Path, solution_names: list[Path], starter_stems: set[str]) -> bool:
     """Whether all solutions lie directly in the folder, and are named after an exercise and not after a student."""
-    is_hers = [name.parent == folder and _without_ending(name).name in _EXERCISE_STEMS for name in solution_names]
+    is_hers = [name.parent == folder and _without_ending(name).name in starter_stems for name in solution_names]
     return bool(is_hers) and all(is_hers)
 
 
@@ -123,6 +128,8 @@ def _what_was_found(files: list[ClassFile]) -> str:
         return _("The folder is empty.")
     if problems := [file.problem for file in files if file.problem]:
         return problems[0]
+    if other_language := other_language_sentence(file.name for file in files):
+        return other_language
     if len(files) == 1 and files[0].content is Content.NO_NODE and not files[0].source.strip():
         return _("{file} is empty.", file=files[0].name.name)
     return _("No subclass of Node was found in: {files}.", files=name_list([file.name.name for file in files]))

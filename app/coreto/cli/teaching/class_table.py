@@ -14,12 +14,15 @@ from pathlib import Path
 
 from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
-from coreto.cli.teaching.class_files import Content, read_class, skipped
+from coreto.cli.teaching.class_files import ClassFile, Content, read_class, skipped
 from coreto.cli.teaching.class_roster import Entry, roster
 from coreto.cli.teaching.exercises import chosen_levels, chosen_seeds
-from coreto.exercises.catalogue import EXERCISES
+from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
+from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
 from coreto.exercises.class_verdicts import Assignment, FileVerdict, judge_class
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.our_files import OurFiles
+from coreto.exercises.source_files import other_language_sentence
 from coreto.exercises.worker_pool import WorkerPool, default_jobs
 from coreto.output.control_characters import visible
 from coreto.output.results import Column, Rows
@@ -51,26 +54,27 @@ NO_SOLUTION = "no solution"
 Row = dict[str, str | float | None]
 
 
-def run_class(options: argparse.Namespace) -> int:
-    """Return 1 if a file fails; else 3 if a file has no verdict; else 0."""
-    assignment = Assignment(chosen_seeds(options), _due_exercise(options), options.level)
+def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> int:
+    """Return 2 if the exercise has a mistake; else 1 if a file fails; else 3 if a file has no verdict; else 0."""
+    own = own or own_exercise_of(options.due_exercise)
+    due = own.exercise if own else EXERCISES.get(name_in(options.due_exercise or ""))
+    assignment = _assignment(options, due, own)
     if options.page is not None:
         raise CommandError(_("--page draws the failure of one file. Name that file alone."), USAGE)
     csv_path = None if options.class_csv is None else Path(with_home(options.class_csv))
     if csv_path is not None and (csv_path.is_dir() or csv_path.suffix == ".py" or not csv_path.parent.is_dir()):
         raise CommandError(_("--csv needs the name of a file in an existing folder, such as class.csv."), USAGE)
     files_by_root = read_class(options.files)
-    for root_files in files_by_root.values():  # the table of an earlier run is nobody's hand-in
-        root_files[:] = [
-            file for file in root_files if file.content is not Content.OTHER or not _is_table(file.name, csv_path)
-        ]
+    for root_files in files_by_root.values():
+        root_files[:] = [file for file in root_files if not _is_teachers(file, csv_path, own)]
     files = [file for root_files in files_by_root.values() for file in root_files]
     skipped_names = skipped(files)
-    entries = roster(files_by_root, OurFiles(documents()))
+    entries = roster(files_by_root, OurFiles(documents(), [own.starter()] if own else []), due)
     hand_ins = [entry.file.for_judging() for entry in entries if entry.file]
     if not any(file.content in (Content.NODE, Content.UNREADABLE) for file in files):
         sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
-        raise CommandError(sentence, USAGE)
+        other_language = other_language_sentence(file.name for file in files)
+        raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
     numbers = itertools.count(1)
 
     def show_progress(verdict: FileVerdict) -> None:
@@ -79,36 +83,41 @@ def run_class(options: argparse.Namespace) -> int:
 
     verdicts = judge_class(hand_ins, assignment, options.jobs or default_jobs(), show_progress)
     counted_exercises = {verdict.exercise for verdict in verdicts if verdict.exercise and verdict.messages is not None}
-    solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises}
+    solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises & EXERCISES.keys()}
     verdicts_by_name = {verdict.name: verdict for verdict in verdicts}
     rows = [_row(entry, verdicts_by_name.get(entry.name), solution_messages) for entry in entries]
     if options.json:
         show_data({"seeds": [assignment.seeds[0], assignment.seeds[-1]], "files": rows, "skipped": skipped_names})
     else:
-        show_lines(_lines(rows, skipped_names))
+        show_lines(_lines(rows, skipped_names, own))
     if csv_path is not None:
         _write_csv(csv_path, rows, excel=options.excel)
+    failures = [verdict.failure for verdict in verdicts if verdict.failure]
+    if mistakes := [failure for failure in failures if failure.rule == EXERCISE_MISTAKE]:
+        say(mistakes[0].sentence)
+        return USAGE
+    return _exit_status(verdicts)
+
+
+def _exit_status(verdicts: list[FileVerdict]) -> int:
     results = {verdict.result for verdict in verdicts}
     if "failed" in results:
         return FAILED
     return UNKNOWN if "no verdict" in results else DONE
 
 
-def _is_table(name: Path, csv_path: Path | None) -> bool:
-    return csv_path is not None and name.absolute() == csv_path.absolute()
+def _is_teachers(file: ClassFile, csv_path: Path | None, own: OwnExercise | None) -> bool:
+    """The table of an earlier run and the exercise file are nobody's hand-in."""
+    if file.content is Content.OTHER:
+        return csv_path is not None and file.name.absolute() == csv_path.absolute()
+    return own is not None and file.name.absolute() == own.file.path.absolute()
 
 
-def _due_exercise(options: argparse.Namespace) -> str | None:
-    """Return the exercise that --exercise names, or None without that flag. Raise `CommandError` if there is none of
-    that name."""
-    if options.due_exercise is None:
-        return None
-    name: str = options.due_exercise.removesuffix(".py").replace("_", "-")
-    if name not in EXERCISES:
-        sentence = _("There is no exercise {name}. The exercises are: {names}.", name=name, names=", ".join(EXERCISES))
-        raise CommandError(sentence, USAGE)
-    chosen_levels(EXERCISES[name], options.level)  # a wrong level is an error of the command, not of each file
-    return name
+def _assignment(options: argparse.Namespace, due: Exercise | None, own: OwnExercise | None) -> Assignment:
+    if due is None:
+        return Assignment(chosen_seeds(options), level=options.level)
+    chosen_levels(due, options.level)  # a wrong level is an error of the command, not of each file
+    return Assignment(chosen_seeds(options), due.name, options.level, own.file if own else None)
 
 
 def _count_messages_of_solution(name: str) -> float:
@@ -128,18 +137,19 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
         "levels_passed": len(verdict.passed_levels),
         "levels": verdict.level_count,
         "messages": verdict.messages,
-        "solution_messages": None if verdict.messages is None else solution_messages[verdict.exercise or ""],
+        "solution_messages": None if verdict.messages is None else solution_messages.get(verdict.exercise or ""),
         "level": verdict.failed_level,
         "seed": verdict.failed_seed,
         "line": failure.line if failure else None,
         "rule": failure.rule if failure else entry.rule,
-        "sentence": " ".join(filter(None, (entry.remark, failure and failure.sentence))) or None,
+        "sentence": " ".join(filter(None, (entry.remark, failure and failure.sentence, *verdict.warnings))) or None,
         "hand_in": entry.hand_in,
     }
 
 
-def _lines(rows: list[Row], skipped_names: list[str]) -> list[str]:
-    headings = (_("file"), _("exercise"), _("levels"), _("messages (ours)"), _("first failure"), _("hand-in"))
+def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -> list[str]:
+    messages = _("messages") if own else _("messages (ours)")
+    headings = (_("file"), _("exercise"), _("levels"), messages, _("first failure"), _("hand-in"))
     table = Rows("", tuple(Column(heading, heading) for heading in headings), tuple(map(_cells, rows)))
     counts = Counter(row["result"] for row in rows)
     summary = _(
@@ -152,7 +162,8 @@ def _lines(rows: list[Row], skipped_names: list[str]) -> list[str]:
         summary += " " + _("Nothing to judge: {count}.", count=counts[NO_SOLUTION])
     lines = [*table_lines(table, columns(sys.stdout)), "", summary]
     if counts["failed"]:
-        lines.append(_("To see a failure step by step: coreto simulate FILE. Extract a zip first."))
+        lines.append(_("To see a failure step by step (extract a zip first):"))
+        lines.append("  " + simulate_command(_("FILE"), own))
     if skipped_names:
         lines += [
             _("Skipped, because they have no subclass of Node:"),
@@ -164,9 +175,13 @@ def _lines(rows: list[Row], skipped_names: list[str]) -> list[str]:
 def _cells(row: Row) -> tuple[object, ...]:
     mark = {"passed": "✓", "failed": "✗", NO_SOLUTION: "-"}.get(str(row["result"]), "?")
     levels = mark if row["levels"] is None else f"{mark} {row['levels_passed']}/{row['levels']}"
-    messages = None if row["messages"] is None else f"{row['messages']:.0f} ({row['solution_messages']:.0f})"
+    messages = None if row["messages"] is None else f"{row['messages']:.0f}"
+    if row["solution_messages"] is not None:
+        messages = f"{messages} ({row['solution_messages']:.0f})"
     places = [f"{_(_HEADINGS[key])} {row[key]}" for key in ("level", "seed", "line") if row[key] is not None]
     failure = f"{', '.join(places)}: {row['sentence']}" if places else row["sentence"]
+    if row["rule"] == EXERCISE_MISTAKE:
+        failure = _("Not judged, because the exercise has a mistake.")  # which is printed once, below the table
     return row["file"], row["exercise"], levels, messages, failure, row["hand_in"]
 
 

@@ -7,8 +7,6 @@ many *seeds*; a seed fixes the random order of events and faults. The first fail
 from __future__ import annotations
 
 import argparse
-import shlex
-import subprocess
 import sys
 from pathlib import Path
 
@@ -16,9 +14,11 @@ import msgspec
 
 from coreto.cli.printing import CountingLine, columns, fits_screen, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
+from coreto.cli.teaching.own_exercise import OwnExercise, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
 from coreto.exercises.drawing import draw, draw_story
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_files import read_source
 from coreto.exercises.story import story_of
@@ -42,26 +42,50 @@ def write_starter(name: str, *, as_json: bool) -> int:
 
     exercise = EXERCISES[name]
     path = Path(exercise.file_name)
-    starter = documents()[f"{language()}/exercises/{exercise.file_name}"]
-    try:
-        with path.open("xb") as file:
-            file.write(starter)
-        is_written = True
-    except FileExistsError:
-        is_written = False
-    except OSError as error:
-        raise CommandError(_cannot_write(path, error)) from None
+    is_written = _write_new_file(path, documents()[f"{language()}/exercises/{exercise.file_name}"])
     if as_json:
         show_data({"exercise": name, "file": str(path), "written": is_written})
         return DONE
+    _introduce_starter(path, own=None, is_written=is_written)
+    _print(_("Hints, and a worked solution: {command}", command=f"coreto guide {name}"))
+    return DONE
+
+
+def show_own_exercise(own: OwnExercise, *, as_json: bool) -> int:
+    """Print the task and the levels of a teacher's exercise, and write its starter as `write_starter` does."""
+    exercise = own.exercise
+    path = Path(exercise.file_name)
+    is_written = _write_new_file(path, own.starter().encode(errors="replace"))
+    if as_json:
+        task = {"text": exercise.text, "levels": [level.title for level in exercise.levels]}
+        show_data({"exercise": exercise.name, "file": str(path), "written": is_written, **task})
+        return DONE
+    for line in exercise.text.split("\n"):
+        _print(*_wrap(line) or [""])
+    _print("", *(_level_heading(exercise, level) for level in chosen_levels(exercise, level=None)), "")
+    _introduce_starter(path, own=own, is_written=is_written)
+    return DONE
+
+
+def _write_new_file(path: Path, content: bytes) -> bool:
+    """Return False if the file exists already."""
+    try:
+        with path.open("xb") as file:
+            file.write(content)
+    except FileExistsError:
+        return False
+    except OSError as error:
+        raise CommandError(_cannot_write(path, error)) from None
+    return True
+
+
+def _introduce_starter(path: Path, *, own: OwnExercise | None, is_written: bool) -> None:
     if is_written:
         _print(_("{file} is yours to change. Your task is at its top.", file=path))
     else:
         _print(_("{file} exists already, and was left as it is. For a new starter, rename it first.", file=path))
-    _print(_("To test it: {command}", command=f"coreto simulate {path}"))
+    _print(_("To test it: {command}", command=simulate_command(path, own)))
     _print(_("What a node can do: {command}", command="coreto guide exercises"))
-    _print(_("Hints, and a worked solution: {command}", command=f"coreto guide {name}"))
-    return DONE
 
 
 def offer_exercises(lesson: str) -> None:
@@ -76,17 +100,19 @@ def solved_exercises(data_folder: str | None) -> set[str]:
     return {name for name in EXERCISES if EXERCISE + name in solved}
 
 
-def run_exercise(options: argparse.Namespace) -> int:
+def run_exercise(options: argparse.Namespace, own: OwnExercise | None = None) -> int:
     """Test the learner's file, level by level, until one fails."""
     path = Path(with_home(options.files[0]))
     if options.page is not None and options.page.suffix.lower() not in (".html", ".htm"):
         raise CommandError(_("--page needs a file name that ends in .html, such as failure.html."), USAGE)
     source = _read_source(path)
-    session = _Session(path, source, options)
+    session = _Session(path, source, options, own)
     try:
-        with WorkerPool(path, source, options.jobs or default_jobs()) as pool:
+        with WorkerPool(path, source, options.jobs or default_jobs(), exercise_file=own.file if own else None) as pool:
             session.test(pool)
     except FailureError as error:
+        if error.failure.rule == EXERCISE_MISTAKE:
+            raise CommandError(error.failure.sentence, USAGE) from None
         session.failure = error.failure
     if options.json:
         show_data(session.as_data())
@@ -102,11 +128,12 @@ def run_exercise(options: argparse.Namespace) -> int:
 class _Session:
     """One test of one file, and its result."""
 
-    def __init__(self, path: Path, source: str, options: argparse.Namespace) -> None:
+    def __init__(self, path: Path, source: str, options: argparse.Namespace, own: OwnExercise | None) -> None:
         self.failure: Failure | None = None
         self._path = path
         self._source = source
         self._options = options
+        self._own = own
         self._seeds = chosen_seeds(options)
         self._is_debugging = self._seeds.stop == self._seeds.start + 1
         """With a single seed, the run is repeated so that the learner's `print` and `breakpoint` work."""
@@ -121,6 +148,7 @@ class _Session:
         self._story: list[ToldEvent] = []
         """The few events that explain the failure, as sentences; empty for some kinds of failure."""
         self._notes: list[str] = []
+        self._warnings: list[str] = []
 
     def test(self, pool: WorkerPool) -> None:
         exercise = self._exercise = pool.exercise
@@ -128,7 +156,7 @@ class _Session:
             heading = _level_heading(exercise, level)
             failed_run = self._test_level(pool, level, heading)
             if self._is_debugging:
-                schedule = failed_run.schedule if failed_run else exercise.draw_schedule(level, self._seeds[0])
+                schedule = failed_run.schedule if failed_run else pool.draw_schedule(level, self._seeds[0])
                 debugged_failure = pool.debug(schedule, sys.stderr if self._options.json else sys.stdout)
                 failed_run = failed_run or debugged_failure
             if failed_run is not None:
@@ -147,9 +175,10 @@ class _Session:
                 return
             self._print_progress(f"✓ {heading}")
             self._passed_levels.append(level)
+        self._warnings = pool.warnings()
         has_all_seeds = DEFAULT_SEEDS[0] in self._seeds and DEFAULT_SEEDS[-1] in self._seeds
         self._is_solved = has_all_seeds and len(self._passed_levels) == len(exercise.levels)
-        if self._is_solved:
+        if self._is_solved and exercise.is_ours:
             _progress_file(self._options.data).note_exercise(exercise.name)
 
     def print_pass(self) -> None:
@@ -166,13 +195,16 @@ class _Session:
         _print("", *_wrap(tried + " " + _("This is no proof: another order of events may still break your code.")))
         if self._exercise.blind_spot:
             _print(*_wrap(_(self._exercise.blind_spot)))
+        for warning in self._warnings:
+            _print(*_wrap(warning))
         if not self._is_solved:
             _print(_("To test all levels and seeds: {command}", command=self._command()))
             return
         more_seeds = f"0-{self._seeds.stop * 10 - 1}"
         _print(_("The exercise {name} is solved.", name=self._exercise.name))
         _print(_("To search longer: {command}", command=self._command("--seeds", more_seeds)))
-        _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))
+        if self._exercise.is_ours:
+            _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))
 
     def print_failure(self, failure: Failure) -> None:
         if self._exercise is not None:
@@ -222,6 +254,7 @@ class _Session:
             "passed_levels": self._passed_levels,
             "solved": self._is_solved,
             "failure": failure_data,
+            "warnings": self._warnings,
         }
 
     def write_page(self, page_path: Path) -> None:
@@ -271,9 +304,7 @@ class _Session:
         return self._command("--level", str(self._failed_level), "--seeds", str(self._failed_seed), *flags)
 
     def _command(self, *flags: str) -> str:
-        file = f"./{self._path}" if str(self._path).startswith("-") else str(self._path)
-        words = ["coreto", "simulate", file, *flags]
-        return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+        return simulate_command(self._path, self._own, *flags)
 
 
 def _read_source(path: Path) -> str:
@@ -309,7 +340,7 @@ def chosen_levels(exercise: Exercise, level: int | None) -> range:
 
 
 def _level_heading(exercise: Exercise, level: int) -> str:
-    title = _(exercise.levels[level - 1].title)
+    title = exercise.level_title(level)
     return _("level {number} of {count}, {title}", number=level, count=len(exercise.levels), title=title)
 
 

@@ -1,4 +1,4 @@
-"""`coreto learn`: lists the learning path, runs one of its steps, or checks a teacher's own lesson file.
+"""`coreto learn`: lists the learning path, runs one of its steps, or opens a teacher's own lesson or exercise.
 
 A *step* is the tour, a lesson, a scenario, a script, a puzzle or an exercise (see `teaching.learning_path`). Most steps
 are run by another command: `coreto learn split-brain` means `coreto scenario run split-brain`.
@@ -18,8 +18,11 @@ from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.parser import parse
 from coreto.cli.printing import show_data, show_lines
 from coreto.cli.statuses import DONE, USAGE, CommandError
-from coreto.cli.teaching.exercises import offer_exercises, solved_exercises, write_starter
+from coreto.cli.teaching.exercises import offer_exercises, show_own_exercise, solved_exercises, write_starter
+from coreto.cli.teaching.own_exercise import open_exercise, read_exercise_file
 from coreto.client.errors import ClientError
+from coreto.exercises.source_clues import may_have_node
+from coreto.exercises.source_files import PYTHON_ENDINGS
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.output.results import ALL_WORDS
@@ -128,16 +131,19 @@ def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
 
 
 def _read_file(options: argparse.Namespace) -> int:
-    """Check a teacher's own lesson, and print how Coreto has understood it. This also handles a mistyped name of a
-    step."""
+    """Check a teacher's own lesson, and print how Coreto has understood it. This also handles her own exercise, and a
+    mistyped name of a step."""
     wanted = options.step
     file = Path(with_home(wanted))
     if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
         if near := nearest(wanted, list(NUMBERED)):
             raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
         raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn all`.", name=wanted), USAGE)
-    if file.suffix == ".py":
-        raise CommandError(_("To test an exercise, run `coreto simulate {file}`.", file=wanted), USAGE)
+    if file.name.lower().endswith(PYTHON_ENDINGS):
+        exercise_file = read_exercise_file(file)
+        if may_have_node(exercise_file.source) and not exercise_file.seems_exercise:
+            raise CommandError(_("To test an exercise, run `coreto simulate {file}`.", file=wanted), USAGE)
+        return show_own_exercise(open_exercise(exercise_file), as_json=options.json)
     try:
         plan = read_own(file)
     except LessonError as error:

@@ -35,7 +35,7 @@ def run_simulate(options: argparse.Namespace) -> int:
     if options.files:
         return _run_exercise(options)
     if options.class_csv is not None or options.due_exercise is not None:
-        sentence = _("--exercise and --csv are for a class. Name its folder: coreto simulate FOLDER")
+        sentence = _("--exercise and --csv need solutions to judge. Name a file, or a class: coreto simulate FOLDER")
         return fail(sentence, USAGE, as_json=options.json)
     if options.level is not None or options.page is not None:
         sentence = _("--level and --page are for an exercise. Name its file: coreto simulate FILE")
@@ -58,6 +58,7 @@ def run_simulate(options: argparse.Namespace) -> int:
 
 def _run_exercise(options: argparse.Namespace) -> int:
     from coreto.cli.teaching.exercises import run_exercise
+    from coreto.cli.teaching.own_exercise import own_exercise_of
 
     # These flags do not apply to an exercise. They get only a warning, because they may come from coreto.toml.
     is_given = {
@@ -67,16 +68,19 @@ def _run_exercise(options: argparse.Namespace) -> int:
     }
     for flag in filter(is_given.get, is_given):
         say(_("{flag} has no effect on an exercise.", flag=flag))
-    if not _is_class(options):
-        return run_exercise(options)
+    own = own_exercise_of(options.due_exercise)
+    # A single solution needs --exercise only for a teacher's file. With one of our names, the flag asks for the table.
+    names_our_exercise = options.due_exercise is not None and own is None
+    if not names_our_exercise and not _is_class(options):
+        return run_exercise(options, own)
     from coreto.cli.teaching.class_table import run_class
 
-    return run_class(options)
+    return run_class(options, own)
 
 
 def _is_class(options: argparse.Namespace) -> bool:
     """Whether the arguments name the files of a class, and not the single file of one learner."""
-    if len(options.files) > 1 or options.class_csv is not None or options.due_exercise is not None:
+    if len(options.files) > 1 or options.class_csv is not None:
         return True
     path = Path(with_home(options.files[0]))
     if path.suffix == ".py" and not path.is_dir():

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from coreto.exercises.judges.judge import Judge, too_late, violation
 from coreto.exercises.schedule import Request, Schedule
-from coreto.exercises.trace import Failure, Report, Step
+from coreto.exercises.trace import Failure, Poll, Report, Step
 from coreto.texts import _
 
 AGREEMENT_SECONDS = 0.01
@@ -46,7 +46,7 @@ class BerkeleyJudge(Judge):
 
     def periodic_requests(self, now: float) -> list[Request]:
         self._readings.clear()
-        return [Request(now, node, {"type": "time"}) for node in sorted(self.up_since)]
+        return [Request(now, node, Poll(type="time")) for node in sorted(self.up_since)]
 
     def on_request(self, step: Step) -> None:
         if not any(isinstance(action, Report) for action in step.actions):

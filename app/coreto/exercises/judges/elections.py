@@ -10,6 +10,7 @@ Nodes are numbers. `up_since`, from `Judge`, has the nodes that are up, each wit
 
 from __future__ import annotations
 
+from collections import Counter
 from random import Random
 from typing import NamedTuple
 
@@ -20,6 +21,8 @@ from coreto.texts import _
 
 NOTICE_SECONDS = 3.0
 """A node need not know of a restart, a crash or a partition that is younger than this."""
+WINS_MAX = 2
+"""A node that wins more epochs without any fault gets a warning. At the start, a rival may force a second election."""
 
 
 class _Belief(NamedTuple):
@@ -156,6 +159,19 @@ class MajorityJudge(_ElectionJudge):
     def on_crash(self, step: Step) -> None:
         super().on_crash(step)
         self._crash_times[step.node] = step.time
+
+    def warnings(self) -> list[str]:
+        wins = Counter(belief.coordinator for belief in self._first_beliefs.values())
+        return [
+            _(
+                "Warning: node {node} won {count} elections in one run without any fault. Does its election timer "
+                "still fire while it is the coordinator?",
+                node=node,
+                count=count,
+            )
+            for node, count in wins.most_common(1)
+            if count > WINS_MAX
+        ]
 
     def _check_new_belief(self, belief: _Belief) -> None:
         step = belief.step

@@ -34,6 +34,8 @@ class Judge:
     """The names and types of the values in each kind of report."""
     takes_texts: ClassVar[bool] = False
     """Whether clients post chat messages (*texts*), so that the adversary can post one with `new_request`."""
+    has_requests_in_aimed_runs: ClassVar[bool] = False
+    """Whether aimed runs get the requests of `draw_requests` too."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -49,6 +51,16 @@ class Judge:
     def draw_requests(random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG004 -- for subclasses
         """Return the requests that clients make during the faults of this schedule."""
         return []
+
+    @classmethod
+    def requests_for_fewer_nodes(cls, schedule: Schedule) -> list[Request]:
+        """Return the requests for a schedule from which `shrinking` has just removed the highest node."""
+        return [request for request in schedule.requests if request.node in schedule.nodes]
+
+    @classmethod
+    def can_omit_requests(cls, schedule: Schedule) -> bool:  # noqa: ARG003 -- for subclasses
+        """Whether a right solution also passes this schedule with only some of its requests."""
+        return True
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
@@ -77,6 +89,13 @@ class Judge:
     def on_crash(self, step: Step) -> None:
         """A node has crashed."""
 
+    def on_restart(self, step: Step) -> None:
+        """A node has restarted. `on_report` is called afterwards, for each report of that step."""
+
+    def warnings(self) -> list[str]:
+        """Return what was allowed but is probably a bug, after a long run without faults."""
+        return []
+
     def unmet_goal(self) -> Failure | None:
         """Check liveness: return what is still missing. `GoalWatch` decides whether it is too late."""
         raise NotImplementedError
@@ -99,6 +118,8 @@ class Judge:
     def _observe_outside_event(self, step: Step) -> None:
         if step.kind in (StepKind.START, StepKind.RESTART):
             self.up_since[step.node] = step.time
+            if step.kind is StepKind.RESTART:
+                self.on_restart(step)
         elif step.kind is StepKind.CRASH:
             del self.up_since[step.node]
             self.on_crash(step)
@@ -137,4 +158,4 @@ def call_text(function: str, arguments: dict[str, str]) -> str:
 def _has_type(value: object, expected: type) -> bool:
     if expected is float:
         return isinstance(value, int | float) and math.isfinite(value)
-    return type(value) is expected
+    return expected in (type(value), object)

@@ -47,6 +47,11 @@ class LamportJudge(Judge):
             requests.append(Request(time, sender, {"to": receiver, "text": f"m{number}"}))
         return requests
 
+    @classmethod
+    def requests_for_fewer_nodes(cls, schedule: Schedule) -> list[Request]:
+        requests = super().requests_for_fewer_nodes(schedule)
+        return [request for request in requests if request.content["to"] in schedule.nodes]
+
     def new_request(self, other_node: int) -> dict[str, Any]:
         return {"to": other_node, **super().new_request(other_node)}
 

@@ -1,0 +1,115 @@
+"""Opens a teacher's own exercise for `coreto learn FILE` and `coreto simulate --exercise FILE`, with its starter."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.cli.printing import say
+from coreto.cli.statuses import USAGE, CommandError
+from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
+from coreto.exercises.exercise_file import ExerciseFile
+from coreto.exercises.source_files import read_source
+from coreto.exercises.trace import FailureError
+from coreto.exercises.worker_pool import WorkerPool
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, reason_of, with_home
+
+_IDLE_NODE = "from coreto import Node\nclass Idle(Node): pass\n"
+_STARTER = '''"""{text}
+"""
+
+from coreto import Node
+
+
+class Solution(Node):
+    exercise = "{name}"
+
+    def on_start(self):
+        pass
+
+    def on_request(self, request):
+        pass
+
+    def on_message(self, sender, message):
+        pass
+
+    def on_timer(self, name):
+        pass
+'''
+
+
+class OwnExercise(NamedTuple):
+    """An exercise file that a worker has loaded without a mistake."""
+
+    file: ExerciseFile
+    exercise: Exercise
+
+    def starter(self) -> str:
+        lines = (
+            self.exercise.text,
+            "",
+            _("To test it: {command}", command=simulate_command(self.exercise.file_name, self)),
+            _("What a node can do: {command}", command="coreto guide exercises"),
+        )
+        text = "\n".join(lines).replace("\\", "\\\\").replace('"""', r"\"\"\"").replace("\0", r"\0")
+        return _STARTER.format(text=text, name=self.exercise.name)
+
+
+def simulate_command(solution: Path | str, own: OwnExercise | None, *flags: str) -> str:
+    """Return the command that tests a solution, quoted for the user's shell."""
+    exercise_flag = ["--exercise", _as_argument(own.file.path)] if own else []
+    words = ["coreto", "simulate", _as_argument(solution), *exercise_flag, *flags]
+    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+
+
+def own_exercise_of(flag_value: str | None) -> OwnExercise | None:
+    """Open the file that --exercise names. Return None without that flag, and for one of our exercises."""
+    if flag_value is None:
+        return None
+    path = Path(with_home(flag_value))
+    # `--exercise lamport.py` means our exercise, even beside a solution of that name.
+    if name_in(flag_value) in EXERCISES and not is_exercise_file(path):
+        return None
+    if not (os.path.lexists(path) or path.suffix):
+        names = ", ".join(EXERCISES)
+        sentence = _("There is no exercise {name}. The exercises are: {names}.", name=flag_value, names=names)
+        raise CommandError(sentence + " " + _("For a teacher's own exercise, name its file: --exercise FILE."), USAGE)
+    return open_exercise(read_exercise_file(path))
+
+
+def is_exercise_file(path: Path) -> bool:
+    with suppress(CommandError):
+        return os.path.isfile(path) and read_exercise_file(path).seems_exercise  # noqa: PTH113 -- never raises
+    return False
+
+
+def read_exercise_file(path: Path) -> ExerciseFile:
+    try:
+        return ExerciseFile(path, read_source(path))
+    except (OSError, UnreadableError) as error:
+        reason = reason_of(error) if isinstance(error, OSError) else error
+        raise CommandError(_("I can't read {file}: {reason}.", file=path, reason=reason), USAGE) from None
+
+
+def open_exercise(file: ExerciseFile) -> OwnExercise:
+    """Try the file on a node that does nothing, so that most mistakes show before any student's code runs."""
+    if not file.seems_exercise:
+        sentence = _("{file} defines no exercise. To write one, see `coreto guide own-exercise`.", file=file.path)
+        raise CommandError(sentence, USAGE)
+    try:
+        with WorkerPool(Path("<idle node>"), _IDLE_NODE, exercise_file=file) as pool:
+            if pool.passes_first_seeds():
+                say(_("Warning: a node that does nothing passes {file}. Demand more in check_end.", file=file.path))
+            return OwnExercise(file, pool.exercise)
+    except FailureError as error:
+        raise CommandError(error.failure.sentence, USAGE) from None
+
+
+def _as_argument(path: Path | str) -> str:
+    return f"./{path}" if str(path).startswith("-") else str(path)

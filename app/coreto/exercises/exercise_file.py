@@ -1,0 +1,75 @@
+"""An *exercise file* is a teacher's own exercise (docs/en/exercises/own-exercise.md). This module has it as text.
+
+The command reads it once, and sends the text to each worker, where `loader` runs it. So no file in a hand-in can take
+its place. Whatever goes wrong in it is a `Failure` with the rule `EXERCISE_MISTAKE`, which fails no student.
+"""
+
+from __future__ import annotations
+
+import re
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple, NoReturn
+
+from coreto.exercises.trace import Failure, FailureError
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+EXERCISE_MISTAKE = "exercise-mistake"
+FORMS = {
+    "NAME": 'NAME = "two-phase-commit"',
+    "REPORTS": 'REPORTS = [{"transaction": str, "commit": bool}]',
+    "LEVELS": 'LEVELS = {"A": [], "B": ["losses", "restarts"]}',
+    "requests": "def requests(nodes, random)",
+    "check_report": "def check_report(run, report)",
+    "check_end": "def check_end(run)",
+}
+"""The names that the file defines, each with an example for error messages. They are public, and never change."""
+SENTENCE_CHARACTERS_MAX = 500
+
+
+class ExerciseFile(NamedTuple):
+    """The path as the user has typed it, and the file's text."""
+
+    path: Path
+    source: str
+
+    @property
+    def file_name(self) -> str:
+        """The name in stack frames; see `Monitor.file_name`."""
+        return str(self.path.absolute())
+
+    @property
+    def seems_exercise(self) -> bool:
+        """Whether the file seems meant as an exercise, also one with a syntax error. It is not run to find out."""
+        return sum(self.line_of(name) is not None for name in FORMS) > 1
+
+    def line_of(self, name: str) -> int | None:
+        match = re.search(rf"^[^\S\n]*(?:def\s+{name}\b|{name}\b *[:=])", self.source, re.MULTILINE)
+        return self.source.count("\n", 0, match.start()) + 1 if match else None
+
+    def mistake(self, problem: str, line: int | None) -> Failure:
+        sentence = _(
+            "{place}: the exercise has a mistake, which counts against no solution. {problem}",
+            place=f"{self.path}:{line or 1}",
+            problem=problem,
+        )
+        return Failure(EXERCISE_MISTAKE, sentence)
+
+    def time_mistake(self, seconds: float, line: int | None) -> Failure:
+        problem = _("Its code took more than {seconds} s in one run. Does this loop end?", seconds=f"{seconds:g}")
+        return self.mistake(problem, line)
+
+    def reject(self, problem: str, line: int | None) -> NoReturn:
+        raise FailureError(self.mistake(problem, line)) from None
+
+    def call(self, function: Callable[..., object], *arguments: object) -> object:
+        """Call the teacher's code, and report its exception as her mistake."""
+        try:
+            return function(*arguments)
+        except (Exception, SystemExit) as error:
+            frames = traceback.walk_tb(error.__traceback__)
+            lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
+            text = excerpt(traceback.format_exception_only(error)[-1].strip(), SENTENCE_CHARACTERS_MAX)
+            self.reject(text, lines[-1] if lines else None)

@@ -1,0 +1,214 @@
+"""A teacher's own exercise: its file, its judge, and the commands that take it."""
+
+import ast
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+
+from coreto.cli.teaching.own_exercise import OwnExercise
+from coreto.exercises.catalogue import FAULT_NAMES
+from coreto.exercises.counterexample import tell, tell_story
+from coreto.exercises.exercise_file import EXERCISE_MISTAKE, FORMS, ExerciseFile
+from coreto.exercises.limits import Limits
+from coreto.exercises.loader import load_exercise
+from coreto.exercises.observed_run import ObservedEvent, ObservedRun
+from coreto.exercises.schedule import LinkFault
+from coreto.exercises.search import Search
+from coreto.exercises.simulation import simulate
+from coreto.exercises.solution import Solution
+from coreto.exercises.story import story_of
+from coreto.exercises.trace import FAULT_KINDS, FailureError
+from coreto.exercises.worker_pool import WorkerPool
+from coreto.texts import LANGUAGES
+from tests.support.exercises import ROOT, edited
+from tests.support.program import run
+
+TASK = (ROOT / "docs/en/exercises/two_phase_commit.py").read_text("utf-8")
+RIGHT = (ROOT / "tests/exercises/two_phase_commit_node.py").read_text("utf-8")
+HASTY = edited(RIGHT, {") > len(": ") >= len("})
+CHECK_REPORT, CHECK_END = "def check_report(run, report):\n", "def check_end(run):\n"
+LENIENT_TASK = edited(TASK, {check: f"{check}    return\n" for check in (CHECK_REPORT, CHECK_END)})
+
+
+def search(solution=RIGHT, task=TASK):
+    return Search(Solution(Path("mine.py"), solution), ExerciseFile(Path("task.py"), task))
+
+
+def line_with(text, source):
+    return source[: source.index(text)].count("\n") + 1
+
+
+def in_check_report(code):
+    return {CHECK_REPORT: f"{CHECK_REPORT}    {code}\n"}
+
+
+@pytest.fixture
+def coreto(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("my task.py").write_text(TASK, "utf-16", newline="\r\n")
+    return lambda *arguments: run(*arguments, "--lang", "en", "--data", "data")
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_manual_has_every_public_name_and_an_example_that_passes_a_right_solution(language):
+    folder = ROOT / "docs" / language / "exercises"
+    page, task = ((folder / name).read_text("utf-8") for name in ("own-exercise.md", "two_phase_commit.py"))
+    names = [*FORMS, *FAULT_NAMES, *(f"run.{name}" for name in dir(ObservedRun))]
+    names += [f"event.{name}" for name in dir(ObservedEvent)]
+    assert [name for name in names if "._" not in name and f"`{name}" not in page] == []
+    assert task in page
+    assert task.count("\n") <= 80
+    assert [search(task=task).test_level(level, range(10)) for level in (1, 2, 3)] == [None] * 3
+
+
+@pytest.mark.parametrize(
+    ("edits", "level", "sentence", "named_count"),
+    [
+        ({") > len(": ") >= len("}, 1, "not all voted True", 3),
+        ({"(name, 1.0)": "(name, 0)"}, 1, "aborted for no reason", 1),
+        ({"self.store(decisions=self.decisions)": "pass"}, 3, "both committed and aborted", 2),
+        ({"self.store(votes=self.votes)": "pass"}, 3, "has not decided", 1),
+    ],
+)
+def test_wrong_solution_is_shrunk_and_ends_with_the_named_steps_and_their_lines(edits, level, sentence, named_count):
+    source = edited(RIGHT, edits)
+    failed = search(source).test_level(level, range(30))
+    story = tell_story(failed.run, story_of(failed.run, source))
+    assert sentence in failed.failure.sentence
+    assert len(failed.schedule.requests) <= failed.schedule.node_count == 3
+    assert len(story) == named_count
+    assert all(event.number and "lines passed" in event.sentence for event in story)
+
+
+@pytest.mark.parametrize(
+    ("fault", "expected"),
+    [
+        ("losses", {"LOSE"}),
+        ("delays", {"DELAY"}),
+        ("duplicates", {"DUPLICATE"}),
+        ("partitions", {"NETWORK"}),
+        ("restarts", {"CRASH", "RESTART"}),
+        ("permanent-crashes", {"CRASH"}),
+    ],
+)
+def test_fifth_level_has_only_the_fault_that_it_names(fault, expected):
+    tested = search(task=f"{LENIENT_TASK}LEVELS |= {{'fourth': [], 'fifth': ['{fault}']}}")
+    schedules = [schedule for seed in range(5, 10) for schedule in tested.exercise.draw_schedules(5, seed)]
+    runs = [simulate(tested.solution, tested.exercise.judge(schedule)) for schedule in schedules]
+    faults = [step for each in runs for step in each.steps if step.kind in FAULT_KINDS]
+    assert {(step.subject.effect if type(step.subject) is LinkFault else step.kind).name for step in faults} == expected
+
+
+def test_checks_see_each_request_once_and_each_restart():
+    task = f"""{TASK}
+{CHECK_END}
+    kinds = [event.kind for event in run.events]
+    assert kinds.count("request") == 3 * len(run.nodes)
+    assert kinds.count("crash") == kinds.count("restart") and run.up == run.nodes
+"""
+    assert search(task=task).test_level(3, range(10)) is None
+
+
+def test_goal_that_takes_requests_for_granted_keeps_them_and_a_node_cannot_change_them():
+    task = f"""{TASK}
+def requests(nodes, random):
+    return [(time, 1, {{"text": [nodes[-1]]}}) for time in (1, 2)]
+{CHECK_END}
+    run.fail("nothing was reported", *run.requests)
+"""
+    source = "from coreto import Node\nclass A(Node):\n def on_request(self, request): request['text'].pop()"
+    failed = search(source, task).test_seed(1, 0)
+    assert [step.sentence for step in tell(failed.run, 3)] == ['node 1 gets the request {"text": [3]}'] * 2
+
+
+@pytest.mark.parametrize(
+    ("edits", "place", "words"),
+    [
+        ({CHECK_END: "def check_end(run)\n"}, "def check_end", "cannot read"),
+        ({CHECK_END: "def check_ends(run):\n"}, '"""', "lacks `def check_end(run)`"),
+        ({CHECK_END: "def check_end():\n"}, "def check_end", "as in `def check_end(run)`"),
+        ({'"""Write': 'TEXT = """Write'}, "TEXT", "text of the task"),
+        ({'"two-phase-commit"': '"../x"'}, "NAME", "letters"),
+        ({'"two-phase-commit"': '"lamport"'}, "NAME", "another name"),
+        ({": bool": ": set"}, "REPORTS", "The types are"),
+        ({'"restarts"]': '"crashes"]'}, "LEVELS", 'no fault "crashes"'),
+        ({"node, request\n": "0, request\n"}, "def requests", "(seconds, node, dict)"),
+        ({"random.random() < 0.9": "{1}"}, "def requests", "(seconds, node, dict)"),
+        ({'("t1", "t2", "t3")': "iter(str, 0)"}, "def requests", "up to 200"),
+        ({"random.uniform(0, 4)": "type(random)().random()"}, "def requests", "different requests"),
+        (in_check_report("import time"), "import time", "may import only"),
+        (in_check_report("report.data['x']"), "['x']", "KeyError"),
+        (in_check_report("raise SystemExit"), "raise", "SystemExit"),
+        (in_check_report("return False"), "def check_report", "return nothing"),
+        (in_check_report("run.fail('x', 1)"), "run.fail", "and then events"),
+        (in_check_report("SEEN.append(1); run.fail('x')") | {"NAME": "SEEN = []\nNAME"}, "SEEN", "variable SEEN"),
+    ],
+)
+def test_mistake_in_the_exercise_names_its_line(edits, place, words):
+    task = edited(TASK, edits)
+    with pytest.raises(FailureError) as raised:
+        search(task=task).test_seed(1, 0)
+    assert raised.value.failure.rule == EXERCISE_MISTAKE
+    assert str(raised.value).startswith(f"task.py:{line_with(place, task)}: ")
+    assert words in str(raised.value)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("loop", ["while True: pass", "sum(iter(int, 1))"])
+def test_check_that_hangs_is_a_mistake_of_the_exercise(loop):
+    file = ExerciseFile(Path("task.py"), edited(TASK, in_check_report(loop)))
+    pool = WorkerPool(Path("mine.py"), RIGHT, limits=Limits(handler_seconds=0.3), exercise_file=file)
+    with pool, pytest.raises(FailureError, match=rf"task.py:{line_with(loop, file.source)}: .* loop end"):
+        pool.test_level(1, range(1))
+
+
+def test_quotes_in_the_task_stay_text_in_the_starter():
+    text = 'C:\\new """" {x}'
+    file = ExerciseFile(Path("task.py"), f"{text!r}\n{TASK}")
+    assert ast.get_docstring(ast.parse(OwnExercise(file, load_exercise(file)).starter())).startswith(text)
+
+
+@pytest.mark.processes
+def test_printed_commands_lead_from_the_task_to_a_drawn_failure(coreto):
+    shown = coreto("learn", "my task.py")
+    assert "Node 1 coordinates." in shown.stdout
+    assert shown.stderr == ""
+    tested = coreto(*shlex.split(shown.stdout.partition("To test it: coreto ")[2].splitlines()[0]), "--json")
+    failure = json.loads(tested.stdout)["failure"]
+    repeated = coreto(*shlex.split(failure["repeat"])[1:], "--page", "failure.html")
+    assert (tested.returncode, repeated.returncode) == (1, 1)
+    assert failure["sentence"] in Path("failure.html").read_text("utf-8")
+
+
+@pytest.mark.processes
+def test_exercise_that_an_idle_node_passes_gets_a_warning(coreto):
+    Path("easy.py").write_text(LENIENT_TASK)
+    assert "a node that does nothing passes easy.py" in coreto("learn", "easy.py").stderr
+
+
+@pytest.mark.processes
+def test_class_is_judged_by_the_teachers_file_and_nobody_fails_for_its_mistake(coreto):
+    files = {
+        "task.py": edited(TASK, in_check_report("report.data['transaction'][0]")),
+        "ana/mine.py": RIGHT,
+        "bia/mine.py": HASTY,
+        "bia/task.py": LENIENT_TASK,
+        "caio/mine.py": edited(RIGHT, {"transaction=name": "transaction=''"}),
+        "dora/Node.java": "class Node {}",
+    }
+    for name, text in files.items():
+        Path("class", name).parent.mkdir(parents=True, exist_ok=True)
+        Path("class", name).write_text(text)
+    finished = coreto("simulate", "class", "--exercise", "class/task.py", "--seeds", "0-1", "--json")
+    rows = json.loads(finished.stdout)["files"]
+    assert [row["result"] for row in rows] == ["passed", "failed", "no verdict", "no solution"]
+    assert "written in Java" in rows[-1]["sentence"]
+    assert (finished.returncode, finished.stderr.count("IndexError")) == (2, 1)
+
+
+@pytest.mark.processes
+def test_file_in_another_programming_language_is_called_that():
+    with WorkerPool(Path("node.js"), "console.log(1)") as pool, pytest.raises(FailureError, match="in JavaScript"):
+        pool.test_level(1, range(1))
