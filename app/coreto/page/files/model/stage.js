@@ -1,14 +1,15 @@
 // The places of the roles on the stage, in rem, and the lines between them.
 
+import { detour } from "./detour.js";
 import { routeOf } from "./routes.js";
-import { rolesOf, servers } from "./cluster.js";
+import { isPresent, rolesOf, servers } from "./cluster.js";
 import { drawnServers, hasSeveralMachines } from "./machines.js";
 import { STREAM } from "./state.js";
 import { sortOf, total } from "./traffic.js";
 
 /** @typedef {import("./types.js").State} State */
 /** @typedef {{ x: number, y: number, width: number, height: number }} Box its middle and its size */
-/** @typedef {{ width: number, height: number, boxes: Map<string, Box>, frames: (Box & { kind: string })[] }} Plan */
+/** @typedef {{ width: number, height: number, boxes: Map<string, Box>, frames: (Box & { kind: string })[], absent?: Box[] }} Plan */
 /** @typedef {[number, number]} Point */
 
 export const CLIENTS = "clients";
@@ -44,7 +45,8 @@ function ownPlan(state, room, height) {
     boxes.set(name, { x: middle + across * Math.cos(angle), y, width: isMany ? 7.2 : 9.2, height: isMany ? 2.8 : 3.5 });
   });
   rolesOf(state).filter(({ name }) => !boxes.has(name)).forEach(({ name }, place) => put(name, 3.8 + 7 * Math.floor(place / 2), place % 2 ? 1.9 : height - 1.9));
-  return { width, height, boxes, frames: [] };
+  const absent = rolesOf(state).filter((role) => !isPresent(role)).flatMap(({ name }) => boxes.get(name) ?? []);
+  return { width, height, boxes, frames: [], absent };
 }
 
 /** A tapped system: a column for each kind of container that it has. @param {State} state @param {number} room @param {number} height @param {number} widest of a box @returns {Plan} */
@@ -86,7 +88,10 @@ export const planOf = (state, width, height) => (state.source.hasFixedRoles ? ow
 export function cornersOf(plan, ends) {
   const [from, to] = ends.map((name) => plan.boxes.get(name));
   if (!from || !to) return [];
-  return plan.frames.length ? routeOf(plan, from, to) : [[from.x, from.y], [to.x, to.y]];
+  if (plan.frames.length) return routeOf(plan, from, to);
+  const { absent = [] } = plan;
+  const isBroken = absent.includes(from) || absent.includes(to);
+  return detour([from.x, from.y], [to.x, to.y], isBroken ? [] : absent);
 }
 
 /**

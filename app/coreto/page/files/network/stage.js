@@ -92,7 +92,7 @@ function Lines({ plan, cut }) {
       const path = to && `M${corners.join("L")}`;
       const label = path && text && labelBox(from, to, widthOf(text, 650), taken);
       if (label) taken.push(label);
-      return path && html`<g class="line ${sort} ${isCut || lost || ends.some(isDown) ? "broken" : ""} ${!state.source.hasFixedRoles && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} data-ends=${ends.join(" ")} onClick=${() => selectLatest(ends)}>
+      return path && html`<g class="line ${sort} ${isCut || lost || ends.some(isDown) ? "broken" : ""} ${!state.source.hasFixedRoles && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
         <path d=${path} stroke-width=${0.09 + 0.1 * Math.log10(1 + rate)} /><path class="reach" d=${path} />
         ${label && html`<text x=${label.x} y=${label.y + BASELINE}>${text}</text>`}</g>`;
     })}
