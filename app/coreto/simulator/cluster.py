@@ -48,7 +48,7 @@ from coreto.wire.log import Batch, Config
 from coreto.wire.peer import PeerMessage
 from coreto.wire.services import Request
 
-BROKER, REFERENCE, STREAM = "broker", "reference", "stream"
+BROKER, PROXY, REFERENCE, STREAM = "broker", "proxy", "reference", "stream"
 """The senders and receivers that are not servers or clients."""
 CLUSTER = "sim"
 """The id of the cluster that the broker and the reference serve."""
@@ -250,6 +250,9 @@ class Cluster(ABC):
     def is_cut(self, source: str, target: str) -> bool:
         """Whether all messages from `source` to `target` are dropped."""
         return (source, target) in self._cuts
+
+    def reaches_proxy(self, name: str) -> bool:
+        return not self.is_cut(name, PROXY)
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
         self.carry(source, target, message, partial(self.servers[target].receive, message))

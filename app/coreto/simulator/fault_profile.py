@@ -89,6 +89,11 @@ class Profile(msgspec.Struct, frozen=True):
     table_damage_rate: float = 0.0
     clock_step: float = 0.0
     """The clock of each computer moves in steps of this many seconds; with 0 it has no steps."""
+    waits_for_disk: bool = False
+    """Whether a server does nothing else during a write, as a real one. Otherwise it works on, which gives more
+    orders of events."""
+    slowdown_rate: float = 0.0
+    """Rate at which one server gets a slow disk, a starved processor or slow links, or loses the proxy."""
 
 
 CALM = Profile()
@@ -143,6 +148,8 @@ def draw_profile(random: random.Random) -> Profile:
     # Three in ten of the runs on separate computers have the coarse clock of Windows.
     if profile.looks_up_peers and random.random() < 0.3:
         profile = msgspec.structs.replace(profile, clock_step=WINDOWS_CLOCK_STEP)
+    if random.random() < 0.3:
+        profile = msgspec.structs.replace(profile, waits_for_disk=True, slowdown_rate=random.choice([0.1, 0.3]))
     return profile
 
 

@@ -21,8 +21,8 @@ from coreto.core.chat.tables import CHECKED
 from coreto.core.consensus.replica import Role
 from coreto.core.interfaces import Key, Value
 from coreto.core.server.node import Node
-from coreto.simulator.cluster import BROKER, BrokerPort, ReferencePort
-from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.cluster import BROKER, PROXY, BrokerPort, ReferencePort
+from coreto.simulator.random_cluster import SLOW_PARTS, SeededCluster
 from coreto.simulator.server import Server
 from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
@@ -37,6 +37,10 @@ REFERENCE_DOWN_HIGH = 3.0
 """Maximum seconds until a crashed reference is restarted."""
 PAUSE_HIGH = 3.0
 """Maximum duration of a pause, in seconds."""
+SLOWDOWN_LOW, SLOWDOWN_HIGH = 2.0, 16.0
+"""The range of the duration of a slowdown, in seconds. Most last long enough for a handover."""
+SLOWNESS = (0.3, 0.6, 1.3)
+"""Seconds by which a server is slowed down."""
 BRIDGE = 0.25
 """Probability that one server can still reach both sides of a partition."""
 CUT_BROKER = 0.3
@@ -105,6 +109,7 @@ class Faults:
         self._start_kind("crash", profile.crash_rate, self._crash)
         self._start_kind("partition", profile.partition_rate, self._partition)
         self._start_kind("pause", profile.pause_rate, self._pause)
+        self._start_kind("slowdown", profile.slowdown_rate, self._slow_down)
         self._start_kind("disk failure", profile.disk_failure_rate, self._fail_disk)
         self._start_kind("broker crash", profile.broker_crash_rate, self._crash_broker)
         self._start_kind("proxy crash", profile.proxy_crash_rate, self._crash_proxy)
@@ -267,6 +272,17 @@ class Faults:
         victim = self._pick_victim()
         victim.pause()
         self._scheduler.after(self._random.uniform(0.1, PAUSE_HIGH), victim.resume)
+
+    def _slow_down(self) -> None:
+        name = self._pick_victim().name
+        part = self._random.choice((*SLOW_PARTS, PROXY))
+        duration = self._random.uniform(SLOWDOWN_LOW, SLOWDOWN_HIGH)
+        if part == PROXY:
+            self._cluster.without_proxy.add(name)
+            self._scheduler.after(duration, partial(self._cluster.without_proxy.discard, name))
+        else:
+            self._cluster.slow_down(name, part, self._random.choice(SLOWNESS))
+            self._scheduler.after(duration, partial(self._cluster.slow_down, name, part, 0.0))
 
 
 def _with_wrong_column(row: Value, column: int) -> Value:

@@ -33,6 +33,8 @@ STRAGGLE_MAX = 2.0
 """Maximum delay of a very late message, in seconds."""
 TURN_DELAY = 0.0001
 """Seconds until a role handles its input."""
+SLOW_PARTS = ("disk", "processor", "links")
+"""What can make a server slow."""
 
 
 class SeededCluster(Cluster):
@@ -57,6 +59,10 @@ class SeededCluster(Cluster):
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
         self.has_proxy = True
+        self.without_proxy: set[str] = set()
+        """The servers that cannot reach the proxy, even if it runs."""
+        self._link_delays: dict[str, float] = {}
+        """The seconds by which each message from or to a role is late."""
         self._sent_requests: set[tuple[str, int]] = set()
         """The (broker, number) of each request that the broker has sent, to count its repetitions."""
         self._busy_until: dict[tuple[str, str], float] = {}
@@ -105,6 +111,24 @@ class SeededCluster(Cluster):
         """Start the calm phase, in which no message is lost or late."""
         self.profile = calmed(self.profile)
         self.heal()
+        self.without_proxy.clear()
+        for name in self.servers:
+            for part in SLOW_PARTS:
+                self.slow_down(name, part, 0.0)
+
+    def slow_down(self, name: str, part: str, seconds: float) -> None:
+        """Add `seconds` to each write, stop or round trip of a server; 0 cures it. `part` is one of `SLOW_PARTS`."""
+        if part == "disk":
+            self.servers[name].sync_seconds = seconds
+        elif part == "processor":
+            self.servers[name].processor.stop_seconds = seconds
+        elif seconds:
+            self._link_delays[name] = seconds / 2
+        else:
+            self._link_delays.pop(name, None)
+
+    def reaches_proxy(self, name: str) -> bool:
+        return self.has_proxy and name not in self.without_proxy
 
     def set_proxy(self, *, is_up: bool) -> None:
         """Start or stop the proxy."""
@@ -123,6 +147,8 @@ class SeededCluster(Cluster):
         copies = 2 if self.happens(self.profile.duplication) else 1
         for _ in range(copies):
             delay = self._random.uniform(0, STRAGGLE_MAX) if self.happens(self.profile.straggle) else self._delay()
+            if self._link_delays:
+                delay += max(self._link_delays.get(source, 0.0), self._link_delays.get(target, 0.0))
             self.scheduler.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
@@ -157,7 +183,7 @@ class SeededCluster(Cluster):
         self.scheduler.at(moment, sync)
 
     def publish(self, source: str, publication: Publish) -> None:
-        if not self.has_proxy:
+        if not self.reaches_proxy(source):
             return
         for subscriber in self.subscribers:
             if not self.happens(self.profile.publication_loss):

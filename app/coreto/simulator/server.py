@@ -44,6 +44,7 @@ from coreto.recording.traffic import ServerTraffic
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.cluster import NEW_SERVER, STREAM, Cluster
 from coreto.simulator.disk import Disk
+from coreto.simulator.processor import Processor
 from coreto.simulator.server_inputs import (
     ConnectionBroken,
     DirectRequest,
@@ -57,7 +58,7 @@ from coreto.simulator.server_inputs import (
 from coreto.simulator.virtual_role import VirtualRole
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import N_, Catalogue
-from coreto.wire.broker_messages import AnswerItem, Answers, BackendMessage
+from coreto.wire.broker_messages import AnswerItem, Answers, BackendMessage, Work
 from coreto.wire.envelope import read_reply
 from coreto.wire.peer import PeerMessage, write_peer
 from coreto.wire.services import ListServers
@@ -102,6 +103,7 @@ class Server(VirtualRole):
         """Whether the next write fails, which stops the server (replication.md D4)."""
         self.sync_seconds = 0.0
         """Additional duration of a write, in seconds."""
+        self.processor = Processor()
         self.halted = ""
         """The reason why the server halted, as a sentence; empty if it did not halt."""
         self.may_halt = False
@@ -270,7 +272,15 @@ class Server(VirtualRole):
 
     def _turn(self) -> None:
         self._is_turn_scheduled = False
-        if self.is_up and not self.paused:
+        if not self.is_up or self.paused:
+            return
+        if self._unsynced and self._cluster.profile.waits_for_disk:
+            return  # the end of the write brings the next turn
+        runs_at = self.processor.next_run_at(self._scheduler.now)
+        if runs_at > self._scheduler.now:
+            self._is_turn_scheduled = True
+            self._scheduler.at(runs_at, self._turn)
+        else:
             inputs, self._inputs = self._inputs, []
             self._run_or_recover(partial(self._take_turn, inputs))
 
@@ -354,6 +364,8 @@ class Server(VirtualRole):
                 traffic.from_peer(item, was_handled=was_handled)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
+            if isinstance(item, Work):
+                self.processor.on_requests(len(item.items), self._scheduler.now)
             if traffic is not None:
                 traffic.from_broker(item)
         elif isinstance(item, DirectRequest):
@@ -427,6 +439,8 @@ class Server(VirtualRole):
             self.crash(reason="crashed")
         else:
             self._run_or_recover(self._sync_oldest)
+            if self._cluster.profile.waits_for_disk:
+                self._schedule_turn()
 
     def _write(self, persist: Persist) -> None:
         """Begin a write. It takes a random time, after the writes before it have finished."""

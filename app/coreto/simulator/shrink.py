@@ -39,6 +39,7 @@ KINDS = (
     "move_rate",
     "disk_failure_rate",
     "pause_rate",
+    "slowdown_rate",
     "proxy_crash_rate",
     "bandwidth",
     "table_damage_rate",

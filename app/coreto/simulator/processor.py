@@ -1,0 +1,28 @@
+"""The processor of a virtual server: decides when the server may run."""
+
+from __future__ import annotations
+
+RUNNING_SECONDS = 0.03
+"""A starved server runs for this long between two stops."""
+
+
+class Processor:
+    """By default it is infinitely fast, and always free."""
+
+    def __init__(self) -> None:
+        self.stop_seconds = 0.0
+        """Starves the server: it stands still for this long, runs for `RUNNING_SECONDS`, and so on."""
+        self.request_seconds = 0.0
+        """The time that the server needs for each request from the broker."""
+        self._free_at = 0.0
+        self._next_stop_at = 0.0
+
+    def on_requests(self, count: int, now: float) -> None:
+        self._free_at = max(now, self._free_at) + count * self.request_seconds
+
+    def next_run_at(self, now: float) -> float:
+        """Return `now` if the server may run, or else the time at which it may."""
+        if self.stop_seconds and now >= self._next_stop_at:
+            self._free_at = now + self.stop_seconds
+            self._next_stop_at = self._free_at + RUNNING_SECONDS
+        return max(now, self._free_at)
