@@ -78,6 +78,8 @@ class Persist(Effect, frozen=True):
     tables: tuple[TableWrite, ...] = ()
     repairs: tuple[RepairWrite, ...] = ()
     snapshot: SnapshotWrite | None = None
+    tests_disk: bool = False
+    """Sync even if nothing changes, because the server wants to know how long that takes."""
 
 
 def persist_discarding_tables(checkpoint: int) -> Persist:

@@ -68,7 +68,7 @@ class Settings(msgspec.Struct, frozen=True):
     """If a follower has not applied the entries that a read must see after this time, it forwards the read to the
     coordinator."""
     preempt: bool = True
-    """Whether a returning server takes over from a coordinator of lower rank."""
+    """Whether a live coordinator hands over: to a higher rank that has returned, or because it cannot serve."""
     stable: float = 10.0
     """How long the log of a returning server must keep up with the coordinator before the server asks to take over."""
     min_tenure: float = 5.0
@@ -107,7 +107,7 @@ class Settings(msgspec.Struct, frozen=True):
     votes_by_hand: bool = False
     """Whether voters are chosen by hand. Otherwise learners replace missing voters."""
     older_forms: bool = False
-    """Whether to serve clients of the old release 048bf916. They expect a change of a channel, such as a new topic, as
+    """Whether to serve clients of an early release 0.1.0. They expect a change of a channel, such as a new topic, as
     an ordinary message, which the prompt then sends. The servers do not publish the change itself."""
     tail_poll: float = 5.0
     """A subscriber that has received nothing for this long requests the latest messages, because the last publication

@@ -54,6 +54,9 @@ class PreVoteEnded(Event, frozen=True, kw_only=True, tag="call_ended"):
     """Servers that still heard from a coordinator."""
     higher: tuple[str, ...] = ()
     """Servers with a higher rank that could become coordinator."""
+    unfit: tuple[str, ...] = ()
+    """Servers whose higher rank did not count, because they cannot serve. If the server itself is among them, `higher`
+    includes lower ranks."""
 
 
 class Promised(Event, frozen=True, kw_only=True, tag="promised"):
@@ -113,8 +116,23 @@ class FirstAcknowledged(Event, frozen=True, kw_only=True, tag="first_acknowledge
     index: int
 
 
+class FitnessChanged(Event, frozen=True, kw_only=True, tag="fitness_changed"):
+    """Reports that a voter cannot serve as the coordinator, or that it can again.
+
+    `handicap`: majority or proxy (it does not reach that); disk, processor or links (that makes it far slower than
+    another voter); or empty (it can serve again).
+    """
+
+    name: str
+    handicap: str
+    seconds: float = 0.0
+    """For a slow voter: how long a write would wait with it as the coordinator."""
+    best_seconds: float = 0.0
+    """The same for the quickest other voter."""
+
+
 class HandoverChanged(Event, frozen=True, kw_only=True, tag="handover_changed"):
-    """Reports a step of a handover from the coordinator to `asker`, a server with a higher rank.
+    """Reports a step of a handover from the coordinator to `asker`, the server that is to take over.
 
     `step` is one of these:
 
@@ -122,6 +140,7 @@ class HandoverChanged(Event, frozen=True, kw_only=True, tag="handover_changed"):
     - waits_longer: `asker` waits longer than usual, to avoid repeated elections
     - asked: `asker` asked to take over
     - agreed: the coordinator agreed
+    - offered: in place of all the steps above, the coordinator chose `asker`, because it cannot serve itself
     - told: the coordinator told `asker` to become a candidate
     - in_vain: `asker` did not take over in time
     """

@@ -16,6 +16,14 @@ PRE_VOTE_REASONS = {
     "asked": N_("somebody asked for an election"),
 }
 """For `PreVoteStarted.reason`."""
+HANDICAPS = {
+    "disk": N_("its disk is slow ({time} a write, {best} elsewhere)"),
+    "processor": N_("it lacks CPU time ({time} a write, {best} elsewhere)"),
+    "links": N_("its links are slow ({time} a write, {best} elsewhere)"),
+    "majority": N_("it does not reach a majority"),
+    "proxy": N_("it does not reach the proxy"),
+}
+"""For `FitnessChanged.handicap`."""
 ROLE_REASONS = {
     "handover": N_("the coordinator hands over"),
     "unopposed": N_("it won the pre-vote"),
@@ -100,6 +108,14 @@ def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object)
     """Convert a code to a sentence in the user's language. Return an unknown code unchanged."""
     # An unknown code is not passed to `_`: it comes from a file, and braces in it would be taken for placeholders.
     return _(sentences[code], **fields) if code in sentences else code
+
+
+def describe_handicap(cause: str, seconds: float, best_seconds: float) -> str:
+    """Say why a voter cannot serve. The times are in whole milliseconds; a coarse clock may have measured 0."""
+    if cause not in HANDICAPS:
+        return cause
+    time, best = (f"{max(measured * 1000, 1):.0f} ms" for measured in (seconds, best_seconds))
+    return _(HANDICAPS[cause], time=time, best=best)
 
 
 def write_span(seconds: float) -> str:

@@ -12,6 +12,7 @@ import msgspec
 from coreto.journal.election_events import (
     Announced,
     FirstAcknowledged,
+    FitnessChanged,
     HandoverChanged,
     PreVoteEnded,
     PreVoteStarted,
@@ -44,6 +45,7 @@ __all__ = [
     "FaultChanged",
     "FilesScarce",
     "FirstAcknowledged",
+    "FitnessChanged",
     "Found",
     "Halted",
     "HandoverChanged",
@@ -364,6 +366,7 @@ AnyEvent = (
     | Announced
     | FirstAcknowledged
     | HandoverChanged
+    | FitnessChanged
     | Sent
     | Received
     | Applied

@@ -29,7 +29,7 @@ from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import open_as_utf8
 from coreto.wire.codec import MALFORMED
 
-VERSION = 5
+VERSION = 6
 """Version of the file format; readers refuse a higher one."""
 FILE_BYTES_MAX = 1 << 30
 """Maximum size of a journal, in bytes."""

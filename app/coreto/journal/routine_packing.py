@@ -25,7 +25,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import Received, Sent
 
 ROUTINE_KINDS = frozenset(
-    {"ready", "heartbeat", "list", "answer", "append", "ack", "clock_ask", "clock_tell", "clock_adjust"}
+    {"ready", "heartbeat", "list", "answer", "append", "ack", "ping", "pong", "clock_ask", "clock_tell", "clock_adjust"}
 )
 """An append is routine only without entries, and an ack only if it confirms nothing new."""
 EVENTS_MIN = 3

@@ -4,7 +4,7 @@ The driver of a role, real or simulated, calls a method here for each message th
 (`to_…`). Both ends compute the same message id (see `wire.message_ids`), by which a diagram draws the arrow between
 them. The id is empty if the other end records nothing, as clients do. A *stamp* is the Lamport value in a message.
 
-Heartbeats are left out, except during the recorder's `HeartbeatWindow`.
+Heartbeats are left out, except during the recorder's `HeartbeatWindow`. The broker's `Echo` is never recorded.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from coreto.core.effects import AppendStream, AskReference, Connect, Effect, Pub
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic_events import CLIENTS, STREAM, Item, Received, Sent
-from coreto.wire.broker_messages import Answers, BackendMessage, Ready, RegisterSession, Work
+from coreto.wire.broker_messages import Answers, BackendMessage, Echo, Ready, RegisterSession, Work
 from coreto.wire.envelope import is_failure, read_reply
 from coreto.wire.log import Batch, Epoch
 from coreto.wire.message_head import stamp_of
@@ -32,10 +32,13 @@ from coreto.wire.peer import (
     Hello,
     Join,
     PeerMessage,
+    Ping,
+    Pong,
     Prepare,
     Promise,
     RepairRequest,
     StaleEpoch,
+    StillFollowing,
     TimeoutNow,
 )
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
@@ -95,6 +98,8 @@ class BrokerTraffic(_Traffic):
             self._received(server.name, _kind_of(message), message_id, stamp=message.clock, count=count_of(message))
 
     def to_server(self, link: bytes, message: BackendMessage) -> None:
+        if isinstance(message, Echo):
+            return
         server = self._links.get(link)
         message_id = other_message_id(self._name, message.clock)
         self._sent(
@@ -155,6 +160,8 @@ class ServerTraffic(_Traffic):
         )
 
     def from_broker(self, message: BackendMessage) -> None:
+        if isinstance(message, Echo):
+            return
         # The message id begins with the id of the broker's run, which these two messages carry.
         match message:
             case Work(broker=broker) | RegisterSession(nonce=broker):
@@ -282,8 +289,10 @@ class ServerTraffic(_Traffic):
             self._published = 0
 
     def _is_heartbeat(self, message: PeerMessage, receiver: str) -> bool:
-        """Whether a message is an append without entries, or an ack that confirms nothing new. Remember each ack, to
-        compare it with the next."""
+        """Whether a message is a mere sign of life, an append without entries, or an ack that confirms nothing new.
+        Remember each ack, to compare it with the next."""
+        if isinstance(message, Ping | Pong | StillFollowing):
+            return True
         if not isinstance(message, AppendAccepted):
             return isinstance(message, Append) and not message.batches
         link = (message.sender, receiver)

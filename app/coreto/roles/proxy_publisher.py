@@ -40,6 +40,9 @@ class ProxyPublisher:
         self._is_connected: bool | None = None
         """What the monitor has reported last; None before its first report."""
         self._opened_at = 0.0
+        self.has_own_proxy = False
+        """Whether the proxy runs in this process. No monitor reports on such a link: the server clears this when the
+        proxy stops."""
         # The link calls `_open` now, and again whenever the proxy moves, or restarts in this process.
         self.link = worker.connect("proxy", address, self._open)
 
@@ -73,6 +76,7 @@ class ProxyPublisher:
         self.close_monitor()
         self._opened_at = time.monotonic()
         events = _EVENTS if address.startswith("tcp:") else 0
+        self.has_own_proxy = not events
         # Publications are not queued for a proxy that is down: the teacher may hide a message meanwhile, and
         # subscribers get the missed ones with `history`.
         socket = connected_socket(self._context, zmq.PUB, address, monitor_events=events, key=self._key)

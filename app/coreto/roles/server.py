@@ -200,7 +200,9 @@ class ServerRole(Role):
             self._sockets.close()
 
     def on_role_stopped(self, name: str) -> None:
-        """Treat the connection to the stopped server `name` as broken."""
+        """Treat the connection to the stopped role `name` as broken."""
+        if name == "proxy" and self._sockets is not None:
+            self._sockets.publisher.has_own_proxy = False
         if isinstance(self._phase, Serving) and self._sockets is not None:
             replica = self._sockets.peers.find(name)
             if replica:

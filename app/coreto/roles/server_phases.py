@@ -264,7 +264,10 @@ class Serving:
 
     def _read_proxy_link(self, now: float) -> None:
         self._proxy_link_due_at = now + PROXY_LINK_SECONDS
-        self.node.on_proxy_link(is_connected=self._sockets.publisher.reaches_proxy(now))
+        publisher = self._sockets.publisher
+        is_connected = publisher.reaches_proxy(now)
+        self.node.on_proxy_link(is_connected=is_connected)
+        self.node.fitness_monitor.reaches_proxy = publisher.has_own_proxy if is_connected is None else is_connected
 
     def _receive_rare(self, now: float) -> None:
         """Pass on what has come from an external broker, from the reference, and from the proxy."""
@@ -351,9 +354,11 @@ class Serving:
     def _persist(self, effect: Persist, now: float) -> None:
         """Write to the disk, and tell the node. Meanwhile `stall_guard` reads the sockets if the disk is slow.
         `_storage_faults` acts at the moments that an injected fault has chosen."""
+        began_at = time.monotonic()
         with self._sockets.stall_guard:
             self._storage_faults.before_persist(effect)
             self._store.persist(effect)
+        self.node.fitness_monitor.own_delays.on_sync(time.monotonic() - began_at)
         self._has_written = True
         # `cut`: a fault waits to kill the server around its next write to the log, which is this one.
         if self._storage_faults.cut and effect.log:

@@ -6,7 +6,7 @@ and other larger faults come from `faults`, and `run` puts both together with cl
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
 import msgspec
@@ -40,7 +40,7 @@ SLOW_PARTS = ("disk", "processor", "links")
 class SeededCluster(Cluster):
     """The cluster of one run."""
 
-    servers: dict[str, Server]
+    servers: Mapping[str, Server]
 
     def __init__(
         self,
@@ -55,6 +55,8 @@ class SeededCluster(Cluster):
         scheduler = Scheduler(seed)
         full_profile = profile or draw_profile(scheduler.stream("profile"))
         super().__init__(scheduler, msgspec.structs.replace(full_profile, **dict.fromkeys(without, 0.0)), sink)
+        self._servers: dict[str, Server] = {}
+        self.servers = self._servers
         self.initial_size = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
@@ -82,7 +84,7 @@ class SeededCluster(Cluster):
             # Servers on separate computers get their ranks from the reference instead.
             if not full_profile.looks_up_peers:
                 disk.meta["rank"] = (rank,)
-            self.servers[name] = Server(self, disk, self.checkers)
+            self._servers[name] = Server(self, disk, self.checkers)
 
     def start(self) -> None:
         """Start the servers one after another.
@@ -97,7 +99,7 @@ class SeededCluster(Cluster):
     def add_server(self) -> Server:
         """Add a server with an empty disk. Once started, it searches for the cluster, and joins it as a learner."""
         name = f"s{len(self.servers) + 1}"
-        server = self.servers[name] = Server(self, self._empty_disk(name), self.checkers)
+        server = self._servers[name] = Server(self, self._empty_disk(name), self.checkers)
         return server
 
     def replace_disk(self, server: Server) -> None:

@@ -223,6 +223,8 @@ def _ask_whatever_the_rank(_original: Any, replica: Replica) -> bool:
     return bool(replica.coordinator) and replica.role is Role.FOLLOWER
 
 
+# Ask for a handover by rank alone, even without a majority.
+replace("F1 only who can serve asks", Replica, "_may_ask_for_handover", Replica.outranks_coordinator)
 # During a handover, accept no commands until the other server has taken over, however long that takes.
 replace("H2 yield", HandoverSource, "cancel_if_overdue", lambda self, now: "")
 # Do not store on disk how long a log must keep up before a handover.

@@ -48,7 +48,7 @@ from coreto.simulator.server_inputs import DirectRequest, Synced
 from coreto.simulator.virtual_time import Scheduler
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
-from coreto.wire.peer import Hello, HelloReply, PeerMessage
+from coreto.wire.peer import Hello, HelloReply, PeerMessage, StillFollowing
 
 FLAGS = ("silent", "broker", "reference", "small", "no-preempt", "together")
 """Options of a stage (docs/design/scripts.md)."""
@@ -66,6 +66,8 @@ INCARNATIONS_MAX = 1 << 20
 """Maximum number of times that servers can start on one stage; see `IncarnationRandom`."""
 QUIET_KINDS = frozenset({"ready", "clock_ask", "clock_tell", "clock_adjust"})
 """Kinds of frequent messages that are not shown."""
+MEASURING_KINDS = frozenset({"ping", "pong", "echo"})
+"""Kinds of messages that no command sees. They arrive when time passes, unless their link is cut or held."""
 CROWD = "crowd"
 """The name of a client that only makes the log longer."""
 WINDOW = 1
@@ -131,7 +133,10 @@ class Links:
 
     def deliverable(self) -> list[QueuedMessage]:
         """Return the messages that are not held, oldest first."""
-        return [message for message in self._waiting if not any(hold.matches(message) for hold in self._holds)]
+        return [message for message in self._waiting if not self.is_held(message)]
+
+    def is_held(self, message: QueuedMessage) -> bool:
+        return any(hold.matches(message) for hold in self._holds)
 
 
 class MidpointRandom(random.Random):
@@ -355,11 +360,17 @@ class Stage(Cluster):
     # Timing.
 
     def carry(self, source: str, target: str, message: msgspec.Struct, arrive: Callable[[], None]) -> None:
+        if isinstance(message, StillFollowing):
+            return  # lost, so that the script alone decides when a coordinator last heard a follower
         kind, text = kind_of(message), message_text(message)
-        is_quiet = kind in QUIET_KINDS or REFERENCE in (source, target)
+        is_quiet = kind in QUIET_KINDS | MEASURING_KINDS or REFERENCE in (source, target)
         if not is_quiet:
             self.detail(N_("{who} sends {peer} {what}"), who=source, peer=target, what=text)
-        self.links.put(QueuedMessage(source, target, kind, text, arrive, is_quiet))
+        queued = QueuedMessage(source, target, kind, text, arrive, is_quiet)
+        if kind not in MEASURING_KINDS:
+            self.links.put(queued)
+        elif not self.is_cut(source, target) and not self.links.is_held(queued):
+            self.scheduler.after(0.0, arrive)
 
     def carry_reliably(self, arrive: Callable[[], None]) -> None:
         """Deliver at once: the messages between clients and the cluster need no command."""

@@ -115,6 +115,8 @@ class Server(VirtualRole):
         self._inputs: list[Input] = []
         self._unsynced: deque[tuple[float, Persist]] = deque()
         """Unfinished writes, each with the time at which it will be on disk."""
+        self._write_seconds = 0.0
+        """The duration of the latest write."""
         self.address = ""
         """The address at which the other servers reach this one."""
         self._peer_addresses: dict[str, str] = {}
@@ -308,8 +310,11 @@ class Server(VirtualRole):
         repair = self.repair
         if node is not None:
             node.wake(now, now + self.wall)
+            node.fitness_monitor.reaches_proxy = self._cluster.reaches_proxy(self.name)
             for item in inputs:
                 self._handle_input(node, item, now)
+                if isinstance(item, Work):
+                    self.processor.on_requests(len(item.items), self._scheduler.now)
             node.tick(now)
             self._finish_turn(node)
         elif repair is not None:
@@ -364,8 +369,6 @@ class Server(VirtualRole):
                 traffic.from_peer(item, was_handled=was_handled)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
-            if isinstance(item, Work):
-                self.processor.on_requests(len(item.items), self._scheduler.now)
             if traffic is not None:
                 traffic.from_broker(item)
         elif isinstance(item, DirectRequest):
@@ -447,6 +450,7 @@ class Server(VirtualRole):
         profile = self._cluster.profile
         starts_at = self._unsynced[-1][0] if self._unsynced else self._scheduler.now
         done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
+        self._write_seconds = done_at - starts_at
         self._unsynced.append((done_at, persist))
         self._cluster.schedule_sync(done_at, self.sync_due)
 
@@ -455,6 +459,7 @@ class Server(VirtualRole):
         self.disk.sync(persist)
         self._cluster.show(self.name, Synced(persist))
         if self.node is not None:
+            self.node.fitness_monitor.own_delays.on_sync(self._write_seconds)
             self.node.persisted(persist.number, self._monotonic.read())
             self._finish_turn(self.node)
         elif self.repair is not None:

@@ -39,6 +39,11 @@ class StoredMeta:
         """Store a value, inside the caller's transaction."""
         self._connection.execute(_PUT, (key, _with_checksum(key, value)))
 
+    def touch(self) -> None:
+        """Make the caller's transaction sync, and store nothing. SQLite skips the sync unless a page was written."""
+        self.put("touch", b"")
+        self._connection.execute("DELETE FROM meta WHERE key = 'touch'")
+
     def clear(self) -> None:
         """Delete every value, inside the caller's transaction."""
         self._connection.execute("DELETE FROM meta")

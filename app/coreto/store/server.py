@@ -232,6 +232,8 @@ class ServerStore:
                 self._meta.put(key, msgspec.msgpack.encode(value))
             if persist.snapshot is not None:
                 self._write_snapshot(persist.snapshot)
+            if persist.tests_disk:
+                self._meta.touch()
         self.check_files()
 
     def _write_snapshot(self, write: SnapshotWrite) -> None:

@@ -1,6 +1,6 @@
 """Messages between the broker and Coreto's servers (docs/design/architecture.md §4).
 
-    server -> broker   `Ready`               "I am alive", several times a second
+    server -> broker   `Ready`               "I am alive", several times a second; now and then answered with `Echo`
     broker -> server   `RegisterSession`     before the first write; answered with `SessionRegistered`
     broker -> server   `Work`                clients' requests; answered with `Answers`
 
@@ -50,6 +50,16 @@ class Ready(BackendMessage, frozen=True, kw_only=True, tag="ready"):
     is_stranded: bool = False
     """Whether this is a learner that hears no coordinator. The broker then sends writes to other servers, if it can. A
     voter finds out in an election that no majority is left, but a learner would hold a write until its deadline."""
+    is_slow: bool = False
+    """Whether the server has found itself far slower than another voter. The broker then prefers others for reads."""
+    sent_at: float | None = None
+    """The sender's monotonic time, if it wants an `Echo`."""
+
+
+class Echo(BackendMessage, frozen=True, kw_only=True, tag="echo"):
+    """Repeats the `sent_at` of a `Ready`, so that the server can time its link to the broker."""
+
+    sent_at: float
 
 
 class WorkItem(msgspec.Struct, frozen=True, array_like=True):
@@ -119,7 +129,7 @@ class OtherCluster(BackendMessage, frozen=True, kw_only=True, tag="other_cluster
     """Tells a server to stop, because the broker serves another cluster."""
 
 
-AnyBackendMessage = Ready | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
+AnyBackendMessage = Ready | Echo | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
 
 _codec: TaggedCodec[AnyBackendMessage] = TaggedCodec(AnyBackendMessage)
 

@@ -4,6 +4,7 @@
     election     PreVote -> PreVoteReply,   Prepare -> Promise,   Fetch -> Entries
     replication  Append -> AppendAccepted or AppendRejected
     handover     HandoverRequest -> TimeoutNow
+    fitness      Ping -> Pong
 
 On the wire, in journals and in scripts, a message is known by its `tag`, and a field by the `name` in its
 `msgspec.field`, if it has one. These may differ from the Python names: `PreVote` is `call`, for example. They never
@@ -19,6 +20,7 @@ from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Batch, Config, Epoch, 
 from coreto.wire.services import Incoming
 from coreto.wire.snapshot import SnapshotEnd, TransferId
 from coreto.wire.tagged import TaggedCodec
+from coreto.wire.vitals import Vitals
 
 IndexedStateHash = tuple[int, int]
 """An index, and the hash of the state after the entry at this index was applied (replication.md §10)."""
@@ -109,6 +111,8 @@ class PreVote(PeerMessage, frozen=True, kw_only=True, tag="call"):
     rank: int
     max_epoch_counter: int = msgspec.field(name="counter_seen")
     """The greatest epoch counter that the sender has seen."""
+    can_serve: bool = True
+    """A voter that cannot serve counts as lower than all that can (replication.md §6.6)."""
 
 
 class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
@@ -123,6 +127,7 @@ class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
     """The greatest epoch counter that the sender has seen."""
     election: str = "OK"
     """Constant: the word with which the bully algorithm answers."""
+    can_serve: bool = True
 
 
 class Prepare(PeerMessage, frozen=True, kw_only=True, tag="prepare"):
@@ -198,6 +203,8 @@ class Append(PeerMessage, frozen=True, kw_only=True, tag="append"):
     """The latest state hash that a majority of the servers agrees on."""
     is_disputed: bool = False
     """Whether voters have different hashes at a later index, and no majority decides between them."""
+    voters_measure: bool = msgspec.field(default=False, name="ping")
+    """Whether all voters answer `Ping`, as far as the coordinator knows. Otherwise rank alone decides who leads."""
 
 
 class AppendAccepted(PeerMessage, frozen=True, kw_only=True, tag="ack"):
@@ -212,6 +219,8 @@ class AppendAccepted(PeerMessage, frozen=True, kw_only=True, tag="ack"):
     """Whether the sender's state comes from a snapshot that the other servers have not confirmed yet."""
     lacks_proxy: bool | msgspec.UnsetType = msgspec.UNSET
     """True while the sender cannot reach the proxy, for the coordinator's `status`. Otherwise it is not sent."""
+    measures: bool = msgspec.field(default=False, name="ping")
+    """Whether the sender answers `Ping`. Servers before release 0.10 do not."""
 
 
 class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
@@ -221,6 +230,12 @@ class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
     epoch: Epoch
     hint: int
     seq: int = msgspec.field(name="nonce")
+
+
+class StillFollowing(PeerMessage, frozen=True, kw_only=True, tag="following"):
+    """Sent once by a follower that has missed a few heartbeats of the coordinator of `epoch` (replication.md C3)."""
+
+    epoch: Epoch
 
 
 class SnapshotRequest(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"):
@@ -272,6 +287,22 @@ class TimeoutNow(PeerMessage, frozen=True, kw_only=True, tag="handover_now"):
     """Sent by the coordinator of `epoch` to hand over its role: the receiver is allowed to become a candidate now."""
 
     epoch: Epoch
+
+
+class Ping(PeerMessage, frozen=True, kw_only=True, tag="ping"):
+    """Sent between voters while one of them doubts that the right server coordinates (replication.md §6.6)."""
+
+    sent_at: float
+    """The sender's monotonic time. The reply repeats it."""
+    vitals: Vitals
+    has_doubt: bool
+    """Whether the receiver should send pings too."""
+
+
+class Pong(PeerMessage, frozen=True, kw_only=True, tag="pong"):
+    """The reply to `Ping`, sent at once."""
+
+    sent_at: float
 
 
 class Forward(PeerMessage, frozen=True, kw_only=True, tag="forward"):
@@ -347,12 +378,15 @@ AnyPeerMessage = (
     | Append
     | AppendAccepted
     | AppendRejected
+    | StillFollowing
     | SnapshotRequest
     | SnapshotSent
     | SnapshotPart
     | SnapshotRefused
     | HandoverRequest
     | TimeoutNow
+    | Ping
+    | Pong
     | Forward
     | ForwardReply
     | ClockRequest

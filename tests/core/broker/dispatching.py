@@ -54,13 +54,13 @@ class Broker:
 
     def ready(
         self, name: str, *, leads: bool = False, counter: int = 1, incarnation: int = 1, applied: int = 0,
-        link: str = "", cluster: str = "c1", was_served: bool = True, is_stranded: bool = False,
+        link: str = "", cluster: str = "c1", was_served: bool = True, is_stranded: bool = False, is_slow: bool = False,
     ) -> None:  # fmt: skip
         """A heartbeat of this server."""
         message = Ready(
             name=name, replica=replica(name), cluster=cluster, incarnation=incarnation,
             role="coordinator" if leads else "follower", commit=applied, applied=applied, is_stranded=is_stranded,
-            epoch=Epoch(counter, replica(name) if leads else self.leads), was_served=was_served,
+            epoch=Epoch(counter, replica(name) if leads else self.leads), was_served=was_served, is_slow=is_slow,
         )  # fmt: skip
         self.leads = replica(name) if leads else self.leads
         self.machine.on_ready((link or name).encode(), message, self.now)

@@ -1,6 +1,6 @@
 """The broker: gives every request exactly one reply, even if servers crash (replication.md §7).
 
-The broker sends each write to the coordinator, and each read to any server.
+The broker sends each write to the coordinator, and each read to any server that answers promptly (`read_speed`).
 
 The broker sends another copy of a request after a timeout, or immediately if the first one seems lost. All copies of a
 write have the same key, so the write takes effect once (see `session`). The client gets the first final reply. A
@@ -47,6 +47,7 @@ from coreto.wire.broker_messages import (
     AnswerItem,
     Answers,
     BackendMessage,
+    Echo,
     OtherCluster,
     Ready,
     RegisterSession,
@@ -158,6 +159,8 @@ class Dispatch:
                 self._lose_server(server.link, "reconnected", now)
         previous = self._servers.by_link.get(link)
         self._servers.on_heartbeat(link, message, self._session.max_index_returned, now)
+        if message.sent_at is not None:
+            self._send_to_server(link, Echo(sent_at=message.sent_at))
         if previous is not None and previous.ready.incarnation != message.incarnation:
             self._lose_copies(link, now, except_incarnation=message.incarnation)
         self._register_session_if_due(now)
@@ -328,21 +331,41 @@ class Dispatch:
         if request.copies and not self._may_send_another_copy(request, now):
             del self._unsent[request.number]
             return
-        server = self._choose_server(request)
-        if server is not None:
-            self._send_copy(request, server, now)
+        server = self._choose_server(request, now)
+        if server is None:
+            return
+        self._send_copy(request, server, now)
+        if _needs_no_coordinator(request.incoming):
+            server.read_speed.on_sent(request.number, now)
+            self._send_trials(request.incoming, now)
+
+    def _send_trials(self, incoming: Incoming, now: float) -> None:
+        """Give the slow servers a spare copy of a read. It has a number of its own, so its answer goes to nobody."""
+        for server in self._servers.by_link.values():
+            if server.read_speed.is_trial_due(now):
+                self._last_read_number -= 1
+                server.read_speed.on_sent(self._last_read_number, now)
+                trial = WorkItem(
+                    self._last_read_number,
+                    key=None,
+                    left_ms=int(self._settings.broker_budget * 1000),
+                    min_index=self._session.max_index_returned,
+                    incoming=incoming,
+                )
+                self._outgoing[server.link, server.ready.incarnation].append(trial)
 
     def _may_send_another_copy(self, request: UnansweredRequest, now: float) -> bool:
         seconds_left = request.deadline - now
         return len(request.copies) < self._settings.copies_max and seconds_left >= self._settings.copy_left_min
 
-    def _choose_server(self, request: UnansweredRequest) -> ConnectedServer | None:
+    def _choose_server(self, request: UnansweredRequest, now: float) -> ConnectedServer | None:
         """Return the server for the next copy, or None if the request must wait.
 
         - A write goes to the coordinator. If we know none, any server gets it, and holds it while an election runs.
         - A change of the voters waits for a coordinator.
-        - The first copy of a `status` of the level `linear` goes to the coordinator, which alone can answer it.
-        - Any other read goes to any server, preferably one that has not had a copy.
+        - A linear read goes to the coordinator, which alone can answer it. Its second copy tries the way through
+          another server.
+        - Any other read goes to any server, preferably a prompt one that has not had a copy.
         """
         coordinator = self._servers.coordinator
         if request.is_write:
@@ -354,10 +377,10 @@ class Dispatch:
             return coordinator
         elif self._is_read_blocked(request.incoming):
             return None
-        elif coordinator is not None and _is_linear_status(request.incoming) and not request.copies:
+        elif coordinator is not None and request.incoming.level == "linear" and len(request.copies) != 1:
             return coordinator
         tried_links = {copy.link for copy in request.copies}
-        return self._servers.choose(tried_links, needs_coordinator=not _is_session_read(request.incoming))
+        return self._servers.choose(tried_links, needs_coordinator=not _is_session_read(request.incoming), now=now)
 
     def _is_read_blocked(self, incoming: Incoming) -> bool:
         """Whether a read must wait because the broker does not know yet what clients may have seen.
@@ -402,6 +425,8 @@ class Dispatch:
     # A copy is answered, is lost, or times out.
 
     def _on_answer(self, link: bytes, answer: AnswerItem, now: float) -> None:
+        if answer.number < 0 and link in self._servers.by_link:
+            self._servers.by_link[link].read_speed.on_answer(answer.number, now)
         request = (self._writes if answer.number > 0 else self._reads).get(answer.number)
         if request is None:
             return
@@ -434,16 +459,28 @@ class Dispatch:
         """Once no copy is in flight any more, send another one, or end the request.
 
         A write that may be in the log cannot be refused. If no further copy may be sent, it waits for a late reply, and
-        gets `unknown` at its deadline.
+        gets `unknown` at its deadline. A read waits like that for a server that may just be slow.
         """
         if any(copy.is_in_flight for copy in request.copies):
             return
+        is_only_silent = any(copy.may_be_answered for copy in request.copies)
         if may_retry and self._may_send_another_copy(request, now):
-            self._unsent[request.number] = request
+            if not self._saves_last_copy(request, now):
+                self._unsent[request.number] = request
         elif request.copies and not request.may_be_in_log:
             self._complete(request, request.refusal_body, 0)  # every copy was refused, so there is no log index
-        elif not request.is_write:
+        elif not request.is_write and not is_only_silent:
             self._give_up(request, now)
+
+    def _saves_last_copy(self, request: UnansweredRequest, now: float) -> bool:
+        """Whether the last copy of a linear read waits for its timer. While the coordinator changes, servers hold a
+        write, but refuse such a read at once. A handover of a few milliseconds would use up all its copies."""
+        is_linear_read = request.incoming.level == "linear" and request.incoming.service in READS
+        if not is_linear_read or request.refusal_code != "no_coordinator":
+            return False
+        is_last_copy = len(request.copies) == self._settings.copies_max - 1
+        has_timer = self._next_timer(request, now) < request.deadline
+        return is_last_copy and has_timer
 
     def _on_timer(self, request: UnansweredRequest, now: float) -> None:
         if now >= request.deadline:
@@ -543,15 +580,18 @@ class Dispatch:
         server = self._servers.remove(link)
         if server is not None:
             self._effects.append(Report(ServerLost(role="broker", name=server.ready.name, reason=reason)))
-            self._lose_copies(link, now)
+            self._lose_copies(link, now, is_only_silent=reason == "silence")
 
-    def _lose_copies(self, link: bytes, now: float, except_incarnation: int | None = None) -> None:
+    def _lose_copies(
+        self, link: bytes, now: float, except_incarnation: int | None = None, *, is_only_silent: bool = False
+    ) -> None:
         """Expect no reply to the copies that were sent to a server, which has failed or restarted."""
         for request in self._all_requests():
             copies_at_server = [copy for copy in request.copies if copy.link == link and copy.is_in_flight]
             lost_copies = [copy for copy in copies_at_server if copy.incarnation != except_incarnation]
             for copy in lost_copies:
                 copy.is_lost = True
+                copy.may_be_answered = is_only_silent
             if lost_copies:
                 self._on_copy_failed(request, now)
 
@@ -570,6 +610,11 @@ class Dispatch:
 
 def _is_session_read(incoming: Incoming) -> bool:
     return incoming.level == "session" and incoming.service in READS
+
+
+def _needs_no_coordinator(incoming: Incoming) -> bool:
+    """Whether it is a read that any server answers by itself, so that its time says something about that server."""
+    return incoming.level != "linear" and incoming.service in READS
 
 
 def _is_linear_status(incoming: Incoming) -> bool:

@@ -7,6 +7,7 @@ from math import inf
 
 import msgspec
 
+from coreto.core.broker.read_speed import ReadSpeed
 from coreto.wire.broker_messages import Ready
 
 
@@ -22,6 +23,7 @@ class ConnectedServer(msgspec.Struct):
     """Whether the server can probably answer a read without waiting: it has applied everything that clients had seen at
     its *previous* heartbeat. If they had seen index 90 then, and have seen 100 by now, 90 is enough. Under load every
     follower is a little behind, so a stricter test would send most reads to the coordinator."""
+    read_speed: ReadSpeed = msgspec.field(default_factory=ReadSpeed)
 
 
 class ServerTable:
@@ -44,10 +46,12 @@ class ServerTable:
     def on_heartbeat(self, link: bytes, ready: Ready, max_index_returned: int, now: float) -> None:
         """Add or refresh a server. `max_index_returned`: the highest log index that any client has seen."""
         expected_index = max_index_returned
+        read_speed = ReadSpeed()
         if link in self.by_link:
+            read_speed = self.by_link[link].read_speed
             expected_index = min(expected_index, self.by_link[link].max_index_returned)
         is_up_to_date = ready.applied >= expected_index
-        self.by_link[link] = ConnectedServer(link, ready, now, max_index_returned, is_up_to_date)
+        self.by_link[link] = ConnectedServer(link, ready, now, max_index_returned, is_up_to_date, read_speed)
         self._update_coordinator()
 
     def remove(self, link: bytes) -> ConnectedServer | None:
@@ -74,7 +78,9 @@ class ServerTable:
         """Return a time before which no server can time out."""
         return self._oldest_heartbeat_at + self._heartbeat_timeout
 
-    def choose(self, tried_links: Container[bytes], *, needs_coordinator: bool) -> ConnectedServer | None:
+    def choose(
+        self, tried_links: Container[bytes], *, needs_coordinator: bool, now: float = -inf
+    ) -> ConnectedServer | None:
         """Return the best server for a request, or None if there is none. Equally good servers take turns.
 
         `tried_links`: the servers that already got a copy of the request. `needs_coordinator`: whether the server may
@@ -92,9 +98,10 @@ class ServerTable:
         servers = servers[first:] + servers[:first]
         newest_epoch = max(server.ready.epoch for server in servers)
 
-        def drawbacks(server: ConnectedServer) -> tuple[bool, bool, bool]:
+        def drawbacks(server: ConnectedServer) -> tuple[bool, ...]:
             """Tuples compare from the left, so having had a copy weighs most, and lagging least."""
-            return server.link in tried_links, server.ready.epoch < newest_epoch, not server.is_up_to_date
+            is_slow = server.ready.is_slow or server.read_speed.is_slow(now)
+            return server.link in tried_links, server.ready.epoch < newest_epoch, is_slow, not server.is_up_to_date
 
         return min(servers, key=drawbacks)
 

@@ -25,6 +25,8 @@ class RequestCopy(msgspec.Struct):
     """Whether the server is gone or answered `unknown`. The copy may still be in the log."""
     is_refused: bool = False
     """Whether the server refused this copy. It is not in the log."""
+    may_be_answered: bool = False
+    """Whether it counts as lost only because its server's heartbeats are late."""
 
     @property
     def is_in_flight(self) -> bool:

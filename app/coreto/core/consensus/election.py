@@ -9,6 +9,8 @@ algorithm. After this round, the voter becomes a candidate under two conditions:
 - Bully: no server of higher rank has replied. Otherwise this server *yields* to it: that server starts a round of its
   own when it receives ours (Garcia-Molina 1982).
 
+A server that cannot serve (see `fitness`) counts as lower than all that can.
+
 A server of higher rank may reply, and still be unable to reach a majority. So a server yields only twice, and then
 becomes a candidate anyway (Omni-Paxos, EuroSys 2023, §2).
 
@@ -21,6 +23,7 @@ from math import inf
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.failure_detector import FailureDetector
+from coreto.core.consensus.fitness import Fitness
 from coreto.core.consensus.late_replies import LateReplyDetector, Suspicion
 from coreto.core.consensus.pre_vote_round import PreVoteRound, RoundState
 from coreto.core.consensus.readiness import Readiness
@@ -47,6 +50,7 @@ class Election:
         self._reports = Reports(context)
         self.failure_detector = FailureDetector(context, random, self._count_higher_ranks)
         self.readiness = Readiness(context.settings)
+        self.fitness = Fitness()
         self._late_replies = LateReplyDetector(context, self.failure_detector)
 
         self.rank = 0
@@ -131,7 +135,12 @@ class Election:
         self._round = PreVoteRound(self._round.number + 1, deadline=now + self._settings.call_round)
         self._late_replies.on_round_started(self._round.deadline)
         self._reports.pre_vote_started(self._round.number, reason)
-        pre_vote = PreVote(round=self._round.number, rank=self.rank, max_epoch_counter=self.max_epoch_counter)
+        pre_vote = PreVote(
+            round=self._round.number,
+            rank=self.rank,
+            max_epoch_counter=self.max_epoch_counter,
+            can_serve=self.fitness.can_serve,
+        )
         for voter in self._log.config.voters:
             if voter.replica != self._me:
                 self._outbox.send(voter.replica, pre_vote)
@@ -193,12 +202,13 @@ class Election:
             eligible=eligible and self.rank > 0,
             coordinator_is_alive=coordinator_is_alive,
             max_epoch_counter=self.max_epoch_counter,
+            can_serve=self.fitness.can_serve,
         )
         self._outbox.send(pre_vote.sender, reply)
         if self.is_pre_voting:
             # The sender may have rejected our pre-vote just before it noticed the failure itself.
             self._round.count_as_granted(pre_vote.sender)
-        if self.outranks(pre_vote.sender) and eligible and not coordinator_is_alive:
+        if not self._yields_to(pre_vote) and eligible and not coordinator_is_alive:
             self.start_pre_vote_now(now, "lower_rank")
 
     # Events that end or delay an election.
@@ -238,13 +248,27 @@ class Election:
     def _is_higher(self, peer: str, peer_rank: int) -> bool:
         return (peer_rank, peer) > (self.rank, self._me)
 
+    def _yields_to(self, message: PreVote | PreVoteReply) -> bool:
+        """Whether the sender comes before us: those that can serve come first, and then the rank decides (F4)."""
+        if message.can_serve != self.fitness.can_serve:
+            return message.can_serve
+        return self._is_higher(message.sender, message.rank)
+
     def _count_higher_ranks(self) -> int:
         return sum(self._is_higher(peer, rank) for peer, rank in self.ranks.items())
 
     def _higher_ranks_that_replied(self) -> list[str]:
         """Return the voters of higher rank that have replied in this round, and could become the coordinator."""
         replies = self._round.replies.values()
-        return [reply.sender for reply in replies if reply.eligible and self._is_higher(reply.sender, reply.rank)]
+        return [reply.sender for reply in replies if reply.eligible and self._yields_to(reply)]
+
+    def _passed_over(self) -> list[str]:
+        """Return the voters of this round that come after a lower rank, because they cannot serve."""
+        replies = self._round.replies.values()
+        reordered = [
+            reply.sender for reply in replies if self._yields_to(reply) != self._is_higher(reply.sender, reply.rank)
+        ]
+        return [self._me] if reordered and not self.fitness.can_serve else reordered
 
     def _expects_reply_of_higher_rank(self, now: float) -> bool:
         """Whether to keep the round open for a server of higher rank that was started together with us (E8).
@@ -283,4 +307,5 @@ class Election:
             replied=list(self._round.replies),
             rejected=self._round.rejected_by(),
             higher_ranks=self._higher_ranks_that_replied(),
+            unfit=self._passed_over(),
         )

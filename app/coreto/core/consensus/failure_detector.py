@@ -86,6 +86,10 @@ class FailureDetector:
         """Let the election timer expire after a random time."""
         self._deadline = now + self._random_timeout(now)
 
+    def lengthen_timer(self, started_at: float, now: float) -> None:
+        """Apply the present backoff to an election timer that was started earlier."""
+        self.postpone_timer(started_at + self._settings.suspect_high * self._backoff.factor(now))
+
     def expire_timer(self, now: float) -> None:
         self._deadline = now
 

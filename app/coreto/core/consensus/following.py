@@ -11,13 +11,18 @@ next APPEND continues after entry 7, and is accepted.
 
 from __future__ import annotations
 
+from math import inf
+
 from msgspec import UNSET
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.log import adopt_batch
 from coreto.core.consensus.replica import Replica, Role
-from coreto.wire.peer import Append, AppendAccepted, AppendRejected
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected, StillFollowing
+
+HEARTBEATS_MISSED = 2.5
+"""After this many intervals without a heartbeat, a follower sends `StillFollowing`."""
 
 
 class Follower:
@@ -28,6 +33,17 @@ class Follower:
         self._outbox = context.outbox
         self._replica = replica
         self._election = election
+        self._patience = HEARTBEATS_MISSED * context.settings.heartbeat
+        self.reassures_at = inf
+        """When to call `reassure_coordinator`."""
+
+    def reassure_coordinator(self) -> None:
+        """If links suddenly take 0.5 s, we hear nothing for 0.5 s, but the coordinator hears no reply for 1 s, and
+        would step down (C3). A message of our own needs only one way."""
+        self.reassures_at = inf
+        replica = self._replica
+        if replica.voters_measure and replica.coordinator and replica.role is Role.FOLLOWER:
+            self._outbox.send(replica.coordinator, StillFollowing(epoch=replica.epoch))
 
     def on_append(self, append: Append, now: float) -> None:
         """Store the entries that the coordinator sends, and take over its commit index (A2 to A6)."""
@@ -70,6 +86,8 @@ class Follower:
             replica.reports.role_changed(
                 Role.FOLLOWER.value, append.epoch, "heard_coordinator", coordinator=append.sender
             )
+        self.reassures_at = now + self._patience
+        replica.voters_measure = append.voters_measure
         self._election.ranks[append.sender] = append.rank
         self._election.on_heartbeat(append.sender, now)
 
@@ -83,6 +101,7 @@ class Follower:
             state_hash=self._replica.state_hash,
             is_unverified=self._replica.is_unverified,
             lacks_proxy=self._replica.reaches_proxy is False or UNSET,
+            measures=True,
         )
 
     def _reject_append(self, append: Append) -> None:

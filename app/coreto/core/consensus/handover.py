@@ -1,10 +1,12 @@
-"""Hands the role of coordinator over to a server of higher rank (replication.md §6.5).
+"""Hands the role of coordinator over to a server of higher rank, or to one that can serve (replication.md §6.5).
 
 This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server of higher rank that
 returns starts as a follower. Once its log has kept up with the coordinator for the *handover delay*, it sends
 `HandoverRequest`. If the coordinator (the *source*) agrees, it accepts no new commands, waits until the target (its
 `successor`) has the whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise
 its epoch although their coordinator is alive.
+
+A coordinator that cannot serve (see `fitness`) waits for no request: it chooses the target, and *offers* the role.
 
 A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
 coordinator, and each time it finds no majority after a handover.
@@ -35,6 +37,10 @@ DELAY_RESET_AFTER = 60.0
 """After this many seconds as coordinator, a server's handover delay returns to its default."""
 DELAY_MAX = 300.0
 """Maximum handover delay, in seconds."""
+ROUND_TRIPS = 2
+"""A handover takes one round trip for the rest of the log, and one from `TimeoutNow` to the candidate's PREPARE."""
+EXTENSION_MAX = 8.0
+"""Maximum seconds that slow round trips add to the time limit of a handover."""
 
 
 class HandoverTarget:
@@ -121,16 +127,20 @@ class HandoverSource:
         self._refused_until: dict[str, float] = {}
         """For each server that has failed to take over, the time until which we refuse its requests."""
 
-    def start_if_allowed(self, successor: str, missing_entries: int, now: float) -> bool:
-        """Start a handover if the rules allow it; return whether it started."""
+    def start_if_allowed(self, successor: str, missing_entries: int, now: float, round_trip: float = 0.0) -> bool:
+        """Start a handover if the rules allow it; return whether it started. `round_trip`: the seconds in which we get
+        an answer at present."""
         is_newly_elected = now < self._elected_at + self._settings.min_tenure
-        has_just_failed = now < self._refused_until.get(successor, 0.0)
-        if self.successor or is_newly_elected or has_just_failed or missing_entries > LAG_MAX:
+        is_unsuitable = self.has_just_failed(successor, now) or missing_entries > LAG_MAX
+        if self.successor or is_newly_elected or is_unsuitable:
             return False
         self.successor = successor
         self._timeout_now_sent = False
-        self._deadline = now + self._settings.yield_time
+        self._deadline = now + self._settings.yield_time + min(ROUND_TRIPS * round_trip, EXTENSION_MAX)
         return True
+
+    def has_just_failed(self, successor: str, now: float) -> bool:
+        return now < self._refused_until.get(successor, 0.0)
 
     def take_due_timeout_now(self, match_index: int, last_index: int) -> bool:
         """Return whether to send `TimeoutNow`: once for each handover, when the successor has our whole log on disk."""
@@ -199,8 +209,19 @@ class Handover:
         if self._source is None or not coordinator_state.is_voter(request.sender):
             return
         missing_entries = self._log.last.index - coordinator_state.match_index(request.sender)
-        if self._source.start_if_allowed(request.sender, missing_entries, now):
+        round_trip = coordinator_state.majority_round_trip(now)
+        if self._source.start_if_allowed(request.sender, missing_entries, now, round_trip):
             self._reports.handover(request.sender, request.epoch, "agreed")
+
+    def offer(self, successor: str, epoch: Epoch, round_trip: float, now: float) -> None:
+        """Begin to hand over, because we cannot serve (F4). The successor's lag does not count: behind a slow
+        coordinator, every follower seems to lag."""
+        assert self._source is not None
+        if self._source.start_if_allowed(successor, missing_entries=0, now=now, round_trip=round_trip):
+            self._reports.handover(successor, epoch, "offered")
+
+    def has_just_failed(self, successor: str, now: float) -> bool:
+        return self._source is not None and self._source.has_just_failed(successor, now)
 
     def send_timeout_now_if_due(self, coordinator_state: CoordinatorState) -> None:
         if self._source is None or not self._source.successor:

@@ -44,6 +44,7 @@ from coreto.wire.peer import (
     RepairReply,
     RepairRequest,
     StaleEpoch,
+    StillFollowing,
     TimeoutNow,
 )
 
@@ -111,6 +112,10 @@ class Replica:
         """Set by `DivergenceCheck`: whether that hash comes from a snapshot that no majority has confirmed."""
         self.reaches_proxy: bool | None = None
         """Set by the driver: whether our publications would arrive, or None if that is unknown."""
+        self.voters_measure = False
+        """Whether the rule of `fitness` applies. The coordinator decides that, and its APPENDs carry it."""
+        self.is_ready_to_lead = False
+        """Set by `FitnessMonitor`: whether the latest measurements allow us to take the role in a handover."""
 
         self._abandoned_epoch = EPOCH_ZERO
         """The latest epoch in which we gave up waiting for replies from a majority."""
@@ -289,6 +294,11 @@ class Replica:
             return False
         return self._election.outranks(self.coordinator) and self.is_eligible
 
+    def _may_ask_for_handover(self) -> bool:
+        """Whether we outrank the coordinator, and can serve (H1). Among older servers, the rank is enough."""
+        can_serve = self.is_ready_to_lead or not self.voters_measure
+        return can_serve and self.outranks_coordinator()
+
     # As a candidate.
 
     def on_promise(self, promise: Promise, now: float) -> None:
@@ -335,9 +345,22 @@ class Replica:
         if self.coordinator_state is not None and reply.epoch == self.coordinator_state.epoch:
             self.coordinator_state.on_append_rejected(reply, now)
 
+    def on_still_following(self, message: StillFollowing, now: float) -> None:
+        """Count a sign of life for check-quorum. It confirms no entry and no read."""
+        state = self.coordinator_state
+        if state is not None and message.epoch == state.epoch and state.has_replied(message.sender):
+            state.check_quorum.on_reply(message.sender, now)
+
     def on_handover_request(self, request: HandoverRequest, now: float) -> None:
         if self.coordinator_state is not None and request.epoch == self.coordinator_state.epoch:
             self.handover.on_request(request, self.coordinator_state, now)
+
+    def check_versions(self) -> None:
+        """As the coordinator, decide whether the rule of `fitness` applies. With JetStream it never does, because a
+        write waits for NATS there, and not for what the servers measure (F6)."""
+        state = self.coordinator_state
+        if state is not None and self.is_established:
+            self.voters_measure = not self.is_streamed and not state.has_older_voter()
 
     def start_read_index(self, now: float) -> int:
         """Ask all peers whether we are still the coordinator (ReadIndex). Pass the result to `is_read_confirmed`."""
@@ -380,7 +403,7 @@ class Replica:
             return min(self.candidacy.retry_at, self.candidacy.expires)
         if self.coordinator_state is not None:
             return self.coordinator_state.next_send_at()
-        return self.handover.target.deadline() if self.outranks_coordinator() else inf
+        return self.handover.target.deadline() if self._may_ask_for_handover() else inf
 
     def tick(self, now: float) -> None:
         """Run the timers of our role."""
@@ -392,7 +415,7 @@ class Replica:
             self.coordinator = ""
         if self.candidacy is not None:
             self._tick_as_candidate(self.candidacy, now)
-        elif self.outranks_coordinator():
+        elif self._may_ask_for_handover():
             self.handover.request_if_due(self.coordinator, self.epoch, now)
 
     def _tick_as_candidate(self, candidacy: Candidacy, now: float) -> None:
@@ -413,6 +436,7 @@ class Replica:
         if state is not None:
             self.handover.send_timeout_now_if_due(state)
             state.rank = self._election.rank
+            state.voters_measure = self.voters_measure
             state.published_index = self.published_index
             state.flush(now)
 
@@ -433,3 +457,7 @@ class Replica:
         if reply_epoch == self._abandoned_epoch:
             self._abandoned_epoch = EPOCH_ZERO
             self._context.timeouts.on_late_reply(self._abandoned_at, now)
+            if self.role is Role.FOLLOWER and not self.coordinator:
+                # Let quicker servers elect one of their own first. Our pre-vote could win by replies that are out of
+                # date when they arrive, and our epoch would then depose the new coordinator.
+                self._failure_detector.lengthen_timer(self._abandoned_at, now)

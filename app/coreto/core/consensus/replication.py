@@ -77,6 +77,8 @@ class CoordinatorState:
         """The latest hash of the chat tables that a majority agrees on."""
         self.is_disputed = False
         """Whether voters have different hashes at an index after the agreed one, and no majority decides."""
+        self.voters_measure = False
+        """Whether all voters answer `Ping`, so that the rule of `fitness` applies."""
 
         self._progress_timer = ProgressTimer(now)
         """Measures the time since a voter last acknowledged new entries, for `is_stalled`."""
@@ -122,7 +124,11 @@ class CoordinatorState:
             rank=self.rank,
             state_hash=self.agreed_state_hash,
             is_disputed=self.is_disputed,
+            voters_measure=self.voters_measure,
         )
+        if not progress.timed_seq:
+            progress.timed_seq = self.seq
+            progress.timed_since = now
         if batches:
             # Do not wait for the reply before sending the entries after these (pipelining, Raft thesis §10.2.2).
             progress.next_index = batches[-1].last + 1
@@ -152,6 +158,7 @@ class CoordinatorState:
         self._record_reply(reply, progress, now)
         # A peer sends this field only while it cannot reach the proxy. Otherwise it is `UNSET`, and not False.
         progress.lacks_proxy = reply.lacks_proxy is True
+        progress.measures = reply.measures
         match_index = min(reply.match, self._log.last.index)
         if match_index > progress.match_index:
             progress.match_index = match_index
@@ -184,6 +191,10 @@ class CoordinatorState:
         no longer in flight."""
         self.check_quorum.on_reply(reply.sender, now)
         progress.acked_seq = max(progress.acked_seq, reply.seq)
+        if 0 < progress.timed_seq <= reply.seq:
+            progress.round_trip = now - progress.timed_since
+            progress.timed_seq = 0
+            progress.timed_since = inf
         while progress.in_flight and progress.in_flight[0] <= reply.seq:
             progress.in_flight.popleft()
         if progress.acked_seq > self.quorum_acked_seq:
@@ -262,6 +273,16 @@ class CoordinatorState:
                 silent_seconds = now - self.check_quorum.last_reply_at(peer)
                 lags[peer] = VoterLag(missing_entries, silent_seconds)
         return lags
+
+    def majority_round_trip(self, now: float) -> float:
+        """Return the seconds in which a majority answers an APPEND at present."""
+        followers = [progress for peer, progress in self._peers.items() if self.is_voter(peer)]
+        round_trips = sorted(max(progress.round_trip, now - progress.timed_since) for progress in followers)
+        return max(round_trips[: len(self._log.voters) // 2], default=0.0)
+
+    def has_older_voter(self) -> bool:
+        """Whether a voter runs a release that answers no `Ping`."""
+        return any(not progress.measures and self.is_voter(peer) for peer, progress in self._peers.items())
 
     def voters_without_proxy(self) -> list[str]:
         return [peer for peer, progress in self._peers.items() if progress.lacks_proxy and self.is_voter(peer)]

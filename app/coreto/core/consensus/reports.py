@@ -12,6 +12,7 @@ from coreto.core.consensus.context import Context
 from coreto.journal.election_events import (
     Announced,
     FirstAcknowledged,
+    FitnessChanged,
     HandoverChanged,
     PreVoteEnded,
     PreVoteStarted,
@@ -24,6 +25,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import Applied, AppliedEntry
 from coreto.wire.log import EPOCH_ZERO, Command, Entry, Epoch, Noop
 from coreto.wire.peer import Prepare
+from coreto.wire.vitals import Handicap
 
 
 class Reports:
@@ -53,7 +55,14 @@ class Reports:
         self._report(PreVoteStarted, round=round_number, reason=reason)
 
     def pre_vote_ended(
-        self, round_number: int, outcome: str, *, replied: list[str], rejected: list[str], higher_ranks: list[str]
+        self,
+        round_number: int,
+        outcome: str,
+        *,
+        replied: list[str],
+        rejected: list[str],
+        higher_ranks: list[str],
+        unfit: Sequence[str] = (),
     ) -> None:
         self._report(
             PreVoteEnded,
@@ -62,6 +71,7 @@ class Reports:
             answered=self._names_of(replied),
             denied=self._names_of(rejected),
             higher=self._names_of(higher_ranks),
+            unfit=self._names_of(unfit),
         )
 
     def promised(self, prepare: Prepare) -> None:
@@ -98,6 +108,11 @@ class Reports:
     def handover(self, target: str, epoch: Epoch, step: str, seconds: float = 0.0) -> None:
         """Report that a handover to `target` has reached this `step`."""
         self._report(HandoverChanged, asker=self._log.name_of(target), epoch=epoch.counter, step=step, seconds=seconds)
+
+    def fitness_changed(self, handicap: Handicap) -> None:
+        self._report(
+            FitnessChanged, handicap=handicap.cause, seconds=handicap.seconds, best_seconds=handicap.best_seconds
+        )
 
     # Log entries. These events wait for `flush`.
 

@@ -11,6 +11,7 @@ the broker, from a follower, or directly to this server's own port. Who may do w
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -31,6 +32,7 @@ from coreto.wire.publication import Announcement
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, Clock, Incoming, Members, Promote, Remove, Status
 from coreto.wire.services import Election as ElectionRequest
+from coreto.wire.vitals import Handicap
 
 CHANGES_MAX = 16
 """Maximum requests that wait for a membership change."""
@@ -67,6 +69,7 @@ class AdminRequests:
         self._outbox = context.outbox
         self._catalogue = context.catalogue
         self._has_older_forms = context.settings.older_forms
+        self._preempts = context.settings.preempt
         self._pending_changes: list[_PendingChange] = []
         self._announced_coordinator = ""
         """The coordinator in the latest announcement on the topic `servers`."""
@@ -74,6 +77,8 @@ class AdminRequests:
         """Whether the latest announcement cannot be from one of our voters: it has no epoch, or names no voter.
         An external server that shares our proxy may announce itself too, and `status` then warns about that."""
         self.started_at = 0.0
+        self.list_handicaps: Callable[[float], dict[str, Handicap]] = lambda _now: {}
+        """Returns why voters cannot serve, by name. `Node` sets this function."""
 
     def on_announcement(self, announcement: Announcement) -> None:
         """Remember the name of an announced coordinator; `status` reports it (protocol.md §2)."""
@@ -176,6 +181,7 @@ class AdminRequests:
         status |= self._name_request_status(now, for_teacher=for_teacher)
         if replica.reaches_proxy is not None:
             status["reaches_proxy"] = replica.reaches_proxy
+        status |= self._fitness_status(now)
         if self._has_older_forms:
             status["older_forms"] = True
         lost_disks = self._membership.lost_disks()
@@ -183,6 +189,15 @@ class AdminRequests:
             status["lost_disks"] = lost_disks
             status["has_lost_majority"] = self._membership.has_lost_majority
         return status | self._replication_status(now) | self._berkeley.status(now)
+
+    def _fitness_status(self, now: float) -> dict[str, Any]:
+        """Return why voters cannot serve, and what we wait for if we outrank the coordinator."""
+        status: dict[str, Any] = {}
+        if handicaps := self.list_handicaps(now):
+            status["handicaps"] = msgspec.to_builtins(handicaps)
+        if self._replica.outranks_coordinator():
+            status |= {"preempt": self._preempts, "handover_delay": self._replica.handover.target.delay}
+        return status
 
     def _displayed_role(self) -> str:
         """Return our role for `status`.

@@ -44,6 +44,7 @@ class DiskWriter:
         self._oldest_change_at = inf
         """The time of the oldest unwritten change, or infinity if there is none."""
         self._is_writing = False
+        self._is_test_due = False
 
     def write(self, now: float, commit: int, published: int) -> bool:
         """Begin a disk write if one is due and none is under way. Return whether primary changes are still unwritten.
@@ -67,7 +68,7 @@ class DiskWriter:
         is_urgent = has_primary_changes and (not self._is_streamed or self._outbox.awaits_disk)
         has_too_many_rows = unwritten_entries >= self._flush_entries * FORCED_FLUSH_FACTOR
         is_due = is_urgent or is_overdue or has_too_many_rows
-        if self._is_writing or not is_due:
+        if self._is_writing or not (is_due or self._is_test_due):
             return has_primary_changes
 
         # Step 3: write all primary changes, and the rows unless they are few and recent.
@@ -79,7 +80,9 @@ class DiskWriter:
         if not rows_can_wait:
             rows = self._take_checkpoint(number, commit, published)
         snapshot = self._snapshot.take_pending_write(number, now)
-        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=rows, snapshot=snapshot))
+        entries = self._log.take_writes(number)
+        self._outbox.persist(Persist(number, entries, tables=rows, snapshot=snapshot, tests_disk=self._is_test_due))
+        self._is_test_due = False
         return False
 
     def _take_checkpoint(self, number: int, commit: int, published: int) -> tuple[TableWrite, ...]:
@@ -107,6 +110,10 @@ class DiskWriter:
     def hurry(self) -> None:
         """Make the unwritten changes overdue, so that the next call of `write` stores the rows of the tables too."""
         self._oldest_change_at = -inf
+
+    def test_disk(self) -> None:
+        """Let the next call of `write` sync the disk, unless a write is under way, which shows its speed as well."""
+        self._is_test_due = not self._is_writing
 
     def deadline(self) -> float:
         """Return the time at which `write` must be called next, or infinity while a disk write is under way."""

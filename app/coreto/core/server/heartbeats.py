@@ -12,6 +12,8 @@ from __future__ import annotations
 
 from math import inf
 
+import msgspec
+
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.moderation import silenced_machines
 from coreto.core.consensus.context import Context
@@ -61,6 +63,9 @@ class Heartbeats:
         self.is_idle = False
         """Whether `_last_change_at` is longer ago than `idle_after`."""
         self._reported_role_and_epoch: tuple[Role, Epoch] | None = None
+        self.times_next_ready = False
+        self.times_every_ready = False
+        """Set by `FitnessMonitor`: whether READY asks the broker for an `Echo`, once or until further notice."""
 
     def deadline(self) -> float:
         if self.is_idle:
@@ -98,17 +103,21 @@ class Heartbeats:
 
     def _send_ready(self, now: float) -> None:
         ready = self._make_ready(now)
-        if ready != self._last_ready or not self._replica.coordinator:
+        if ready != self._last_ready or not self._replica.coordinator or self.times_every_ready:
             self._last_ready = ready
             self._last_change_at = now
         self.is_idle = now > self._last_change_at + self._settings.idle_after
         intervals = IDLE_READY_INTERVALS if self.is_idle else 1
         self._next_ready_at = now + self._settings.heartbeat * intervals
+        if self.times_next_ready or self.times_every_ready:
+            self.times_next_ready = False
+            ready = msgspec.structs.replace(ready, sent_at=now)
         self._outbox.send_broker(ready)
 
     def _make_ready(self, now: float) -> Ready:
         identity, replica = self._identity, self._replica
         is_voter = any(voter.replica == identity.replica for voter in self._log.config.voters)
+        handicap = self._election.fitness.handicap
         return Ready(
             name=identity.name,
             replica=identity.replica,
@@ -120,6 +129,7 @@ class Heartbeats:
             applied=self._chat.applied,
             was_served=self.was_served,
             is_stranded=not is_voter and not replica.has_live_coordinator(now),
+            is_slow=handicap is not None and handicap.is_slowness,
         )
 
     # The reference.

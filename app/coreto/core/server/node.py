@@ -16,7 +16,7 @@ gets nothing but the same heartbeats, and skips the components that have no work
 
 The other components, by what they do:
 
-    elections       `Election` decides when we run; `Promiser` gives our vote to a candidate
+    elections       `Election` decides when we run; `Promiser` gives our vote; `FitnessMonitor` measures our speed
     replication     `Follower` stores the coordinator's entries
     members         `Joiner`, `Membership`; `HelloHandshake` proves that our disk is not an old copy
     connections     `MessageFilter`, `PeerAddresses`, `Heartbeats` (to the broker and the reference)
@@ -52,6 +52,7 @@ from coreto.core.server.admin_requests import AdminRequests
 from coreto.core.server.applier import Applier
 from coreto.core.server.disk_writer import DiskWriter
 from coreto.core.server.divergence_check import DivergenceCheck
+from coreto.core.server.fitness_monitor import FitnessMonitor
 from coreto.core.server.handshake import HelloHandshake
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.message_filter import MessageFilter
@@ -66,7 +67,7 @@ from coreto.core.server.stored_state import StoredState
 from coreto.core.server.table_scrub import TableScrub
 from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
-from coreto.wire.broker_messages import BackendMessage, OtherCluster, RegisterSession, Work
+from coreto.wire.broker_messages import BackendMessage, Echo, OtherCluster, RegisterSession, Work
 from coreto.wire.envelope import read
 from coreto.wire.log import APPLY_VERSION, Batch
 from coreto.wire.peer import (
@@ -86,6 +87,8 @@ from coreto.wire.peer import (
     JoinRefused,
     Leave,
     PeerMessage,
+    Ping,
+    Pong,
     Prepare,
     PreVote,
     PreVoteReply,
@@ -97,6 +100,7 @@ from coreto.wire.peer import (
     SnapshotRequest,
     SnapshotSent,
     StaleEpoch,
+    StillFollowing,
     TimeoutNow,
 )
 from coreto.wire.publication import Announcement
@@ -145,7 +149,11 @@ class Node:
         self._follower = Follower(context, self.replica, self.election)
         self._create_cluster_components(context, stored, environment)
         self._create_storage_components(context, stored, environment)
+        self.fitness_monitor = FitnessMonitor(
+            context, self.replica, self.election, self.membership, self._heartbeats, self._writer
+        )
         self._create_request_components(context, stored)
+        self._admin.list_handicaps = self.fitness_monitor.handicaps
         self._handlers = self._peer_handlers()
         self._outbox.list_endpoints = self._server_list
 
@@ -214,6 +222,7 @@ class Node:
             self.berkeley.follow_wall_clock(now, wall)
         gap = now - self._woke_at
         self._woke_at = now
+        self.fitness_monitor.own_delays.on_wake(gap)
         if gap > self.settings.suspect_min * SUSPENSION_SHARE:
             self.election.extend_timers(gap)
             if self.replica.coordinator_state is not None:
@@ -249,6 +258,9 @@ class Node:
     def on_backend(self, message: BackendMessage, now: float) -> None:
         """Handle a message from the broker."""
         self.lamport.receive(message.clock)
+        if isinstance(message, Echo):
+            self.fitness_monitor.broker_round_trips.on_reply(message.sent_at, now)
+            return
         # `Work` brings clients' requests. `is_established`: we are the coordinator, and our noop is committed.
         if isinstance(message, Work) and self.replica.is_established:
             self._pause.on_routine(now)
@@ -380,6 +392,11 @@ class Node:
 
     def tick(self, now: float) -> None:
         """Run the timers. Call this once in each iteration, after handling the input."""
+        if now >= self._follower.reassures_at:
+            self._follower.reassure_coordinator()
+        monitor = self.fitness_monitor
+        if now >= monitor.next_round_at and monitor.end_round(self.requests.total, now):
+            self._pause.end()
         if self._pause.is_quiescent and self._stay_quiescent(now):
             return
         if self._pause.skips(now):
@@ -601,6 +618,7 @@ class Node:
             Append: self._on_append,
             AppendAccepted: self._on_append_accepted,
             AppendRejected: self.replica.on_append_rejected,
+            StillFollowing: self.replica.on_still_following,
             PreVote: self._on_pre_vote,
             PreVoteReply: self.election.on_pre_vote_reply,
             Prepare: self._on_prepare,
@@ -616,6 +634,8 @@ class Node:
             Entries: self.replica.on_entries,
             HandoverRequest: self._on_handover_request,
             TimeoutNow: self.replica.on_timeout_now,
+            Ping: self.fitness_monitor.on_ping,
+            Pong: self.fitness_monitor.on_pong,
             Forward: self._intake.on_forward,
             ForwardReply: self.requests.on_forward_reply,
             **self.berkeley.handlers(),

@@ -89,6 +89,8 @@ class RequestTable:
         self._timers: Deadlines[int] = Deadlines(self._pending.__contains__)
         self._last_number = context.identity.incarnation << INCARNATION_SHIFT
         """The number of the latest request or FORWARD. A restart reuses none, because a reply may arrive late."""
+        self.total = 0
+        """How many requests have arrived since the server started."""
         self._own_session_id = 0
         """Our session for writes that arrive without a deduplication key, or 0 until we have proposed one."""
         self._own_seq = 0
@@ -106,6 +108,7 @@ class RequestTable:
         the log up to `min_index`.
         """
         self._last_number += 1
+        self.total += 1
         min_index = max(min_index, incoming.min_index)
         request = PendingRequest(self._last_number, origin, incoming, key, now + time_limit, min_index)
         # The decoder puts a `Refused` in place of a request that is invalid.
@@ -415,7 +418,12 @@ class RequestTable:
             request.min_index = max(request.min_index, self._consensus.commit_index)
             request.read_seq = self._consensus.start_read_index(now)
         self._try_read(request, now)
-        if request.number in self._pending:
+        if request.number not in self._pending:
+            return
+        waits_for_majority = request.incoming.level == "linear" and request.min_index <= self._log.last.index
+        if waits_for_majority:  # so it gets as much time as a write
+            self._set_timer(request, request.deadline)
+        else:
             # If our state is still too old after `read_wait` seconds, `tick` passes the read to `_forward_read`.
             self._set_timer(request, min(now + self._settings.read_wait, request.deadline))
 

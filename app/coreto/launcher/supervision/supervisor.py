@@ -353,6 +353,13 @@ class Supervisor:
         self._send_to_others(name, RoleRestarted(name))
         self._send_heartbeat_window(name)
         self._send_first_machine(name)
+        # Inside one process, no socket shows a server that the proxy was stopped before it started.
+        if self._is_proxy_gone and name in self.runner.roles:
+            self.runner.roles[name].send_command(encode_command(RoleStopped("proxy")))
+
+    @property
+    def _is_proxy_gone(self) -> bool:
+        return "proxy" in self._configs and self.injector.state("proxy") in ("killed", "down")
 
     def _send_first_machine(self, name: str) -> None:
         """In a cluster on several machines, tell a server which of them runs the broker."""

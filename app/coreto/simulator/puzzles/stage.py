@@ -35,9 +35,11 @@ from coreto.wire.peer import (
     Fetch,
     Forward,
     ForwardReply,
+    Ping,
     Prepare,
     Promise,
     StaleEpoch,
+    StillFollowing,
 )
 from coreto.wire.publication import SERVERS_TOPIC, read_publication
 
@@ -107,7 +109,8 @@ class PuzzleStage(Stage):
     # Messages between servers.
 
     def carry(self, source: str, target: str, message: msgspec.Struct, arrive: Callable[[], None]) -> None:
-        if not self._can_reach(source, target):
+        # The player alone decides who hears whom, so the servers' own signs of life are lost.
+        if isinstance(message, Ping | StillFollowing) or not self._can_reach(source, target):
             return
         if content := self._content_if_it_matters(source, target, message):
             self._hold_for_player(content, arrive)

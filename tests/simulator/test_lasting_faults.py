@@ -1,0 +1,156 @@
+"""One slow or badly connected server does not slow the class (replication.md §6.6). `lasting_seeds` runs more seeds."""
+
+import msgspec
+import pytest
+
+from coreto.core.settings import Settings
+from coreto.simulator.checkers import ViolationError
+from coreto.simulator.lasting_faults import PROMPT_SECONDS, LastingFaults
+from coreto.simulator.random_cluster import SLOW_PARTS
+from coreto.wire.peer import Append, AppendAccepted, Ping
+from tests.support.variants import marked
+
+FURTHER = pytest.mark.nightly("a further seed or fault")
+SOON = Settings(stable=1.0, min_tenure=1.0)
+CALM_CASES = ("hiccups", "small difference", "all equally slow", "slow broker", "dead proxy", "full load")
+
+
+def causes(run, witness="s1"):
+    status = run.cluster.servers[witness].node.status(run.cluster.scheduler.now)
+    return {name: handicap["cause"] for name, handicap in status.get("handicaps", {}).items()}
+
+
+def watch_messages(run, change=lambda _source, _target, message: message):
+    kinds, send = set(), run.cluster.send_peer
+
+    def send_changed(source, target, message):
+        kinds.add(type(message))
+        send(source, target, change(source, target, message))
+
+    run.cluster.send_peer = send_changed
+    return kinds
+
+
+@pytest.mark.parametrize("seed", marked([2, 3, 4, 7, 8], FURTHER, but=["2", "8"]))
+def test_slow_server_loses_the_role_until_it_is_cured(seed):
+    run = LastingFaults(seed, 5 if seed % 2 else 3, SOON)
+    run.check_slow_server(lasting_seconds=35)
+    assert run.changes >= 2
+
+
+@pytest.mark.parametrize("case", marked(CALM_CASES, FURTHER, but=["hiccups", "all equally slow", "full load"]))
+def test_calm_case_moves_nothing(case):
+    run = LastingFaults(0, 3)
+    run.check_calm(case)
+    assert run.coordinator == "s3"
+
+
+def test_without_handovers_the_chat_stays_slow_and_the_check_says_so():
+    run = LastingFaults(2, 3, Settings(preempt=False))
+    with pytest.raises(ViolationError, match=r"L5.*a write takes"):
+        run.check_slow_server()
+    assert (run.changes, causes(run)) == (0, {"s3": "disk"})
+
+
+@pytest.mark.parametrize("part", SLOW_PARTS)
+def test_one_message_is_enough_to_move_the_role_for_the_true_cause(part):
+    run = LastingFaults(0, 3)
+    run.cluster.slow_down("s3", part, 0.6)
+    run.write(0.1)
+    run.wait(10)
+    assert (run.coordinator, run.changes, causes(run)) == ("s2", 1, {"s3": part})
+
+
+def test_one_slow_sync_before_a_silence_moves_nothing():
+    run = LastingFaults(0, 3)
+    run.cluster.slow_down("s3", "disk", 0.6)
+    run.write(0.1)
+    run.wait(2)
+    run.cluster.slow_down("s3", "disk", 0.0)
+    run.wait(10)
+    assert run.changes == 0
+
+
+def test_role_passes_over_every_server_without_the_proxy():
+    run = LastingFaults(0, 3)
+    run.cluster.without_proxy = {"s2", "s3"}
+    run.wait(9)
+    assert (run.coordinator, run.changes, causes(run)) == ("s1", 1, {"s2": "proxy", "s3": "proxy"})
+
+
+def test_slow_link_to_the_broker_moves_the_role():
+    run = LastingFaults(0, 3)
+    send = run.cluster.send_broker
+    after = run.cluster.scheduler.after
+    run.cluster.send_broker = lambda source, message: after(0.4 * (source == "s3"), lambda: send(source, message))
+    run.write(11)
+    assert run.latency(1) < PROMPT_SECONDS
+    assert causes(run) == {"s3": "links"}
+
+
+def test_unfit_server_yields_to_a_lower_rank_in_an_election():
+    run = LastingFaults(0, 3)
+    run.cluster.without_proxy = {"s2"}
+    run.wait(8)
+    run.cluster.servers["s3"].crash()
+    run.wait(0.5)
+    assert run.coordinator == "s1"
+
+
+def test_server_that_restarts_with_a_slow_disk_does_not_take_the_role_in_a_silent_chat():
+    run = LastingFaults(0, 3, SOON)
+    run.cluster.servers["s3"].crash()
+    run.wait(2)
+    run.cluster.slow_down("s3", "disk", 0.6)
+    run.cluster.servers["s3"].start()
+    run.wait(15)
+    assert (run.coordinator, run.changes) == ("s2", 1)
+
+
+def test_healthy_cluster_sends_no_pings_also_after_a_hiccup():
+    run = LastingFaults(0, 3)
+    kinds = watch_messages(run)
+    run.cluster.slow_down("s3", "disk", 0.6)
+    run.write(1)
+    run.cluster.slow_down("s3", "disk", 0.0)
+    run.wait(9)
+    assert Ping in kinds
+    kinds.clear()
+    run.write(2)
+    assert Ping not in kinds
+
+
+def test_beside_an_older_voter_rank_alone_decides_and_nobody_pings():
+    def as_older(source, _target, message):
+        is_older = source == "s1" and isinstance(message, AppendAccepted)
+        return msgspec.structs.replace(message, measures=False) if is_older else message
+
+    run = LastingFaults(0, 3)
+    kinds = watch_messages(run, as_older)
+    run.wait(1)
+    run.cluster.slow_down("s3", "disk", 0.6)
+    run.write(10)
+    assert (run.changes, kinds & {Append, Ping}) == (0, {Append})
+
+
+@pytest.mark.parametrize("part", SLOW_PARTS)
+def test_linear_reads_succeed_before_during_and_after_the_handover(part):
+    run = LastingFaults(0, 3)
+    run.cluster.slow_down("s3", part, 0.7)
+    for _ in range(40):
+        run.client.ask("history", {"channel": "sala", "level": "linear"})
+        run.write(0.1)
+    run.wait(3)
+    assert (run.changes, {operation.code for operation in run.client.operations}) == (1, {"ok"})
+
+
+@pytest.mark.parametrize(("part", "seconds"), [("links", 1.0), ("processor", 1.4)])
+def test_servers_that_all_turn_slower_than_a_timeout_keep_their_coordinator_and_answer_linear_reads(part, seconds):
+    run = LastingFaults(1, 3)
+    for name in run.cluster.servers:
+        run.cluster.slow_down(name, part, seconds)
+    for _ in range(30):
+        run.client.ask("history", {"channel": "sala", "level": "linear"})
+        run.write(0.1)
+    run.wait(5)
+    assert (run.changes, {operation.code for operation in run.client.operations}) == (0, {"ok"})
