@@ -49,6 +49,7 @@ MEASUREMENTS = (
     "measure page --only sizes",
     "measure publication --bursts 1",
     "measure search --messages 500",
+    "measure slow --seconds 1",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""
 RUN_ELSEWHERE = {

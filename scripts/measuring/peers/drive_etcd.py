@@ -137,6 +137,11 @@ def measure(ports: Sequence[int], task: Task) -> Sample:
     return times.sample(_count_keys(port, prefix))
 
 
+def put_one(port: int) -> bool:
+    """Return whether one write, on a new connection, is acknowledged."""
+    return HEADER in _ask(port, b"KV/Put", _field(KEY, b"one") + _field(VALUE, b"oi"))
+
+
 def _put(clients: Sequence[Connection], window: int, times: Times, prefix: bytes) -> None:
     keys = (prefix + b"%012d" % number for number in itertools.count())
 

@@ -91,6 +91,15 @@ def measure(ports: Sequence[int], task: Task) -> Sample:
         return times.sample(admin.ask("INFO")["state"]["messages"] - before["state"]["messages"])
 
 
+def publish_one(port: int) -> bool:
+    """Return whether one message, on a new connection, is acknowledged."""
+    with closing(Connection(port)) as connection:
+        connection.socket.sendall(connection.request(STREAM.encode(), 0, b"oi"))
+        while not (replies := connection.replies()):
+            pass
+    return "error" not in replies[0][1]
+
+
 def _publish(clients: Sequence[Connection], window: int, times: Times) -> None:
     sent_at: dict[int, float] = {}
     numbers = itertools.count(1)

@@ -149,7 +149,9 @@ def _redis(folder: Path) -> Iterator[Running]:
         yield Running(lambda job: _driven("drive_redis", str(port), job, pids), pids)
 
 
-def _etcd(folder: Path) -> Iterator[Running]:
+@contextmanager
+def etcd_cluster(folder: Path) -> Iterator[tuple[list[int], list[int]]]:
+    """Yield the ports and the process ids of etcd's servers."""
     ports, inner = [free_port() for _ in range(NODES)], [free_port() for _ in range(NODES)]
     members = ",".join(f"e{number}=http://127.0.0.1:{inside}" for number, inside in enumerate(inner))
     commands = []
@@ -160,6 +162,11 @@ def _etcd(folder: Path) -> Iterator[Running]:
         commands.append(["etcd", *flags, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
     with _all_running(commands, folder, ports) as pids:
         _wait(lambda: drive_etcd.leader_port(ports) is not None, "etcd has a leader")
+        yield ports, pids
+
+
+def _etcd(folder: Path) -> Iterator[Running]:
+    with etcd_cluster(folder) as (ports, pids):
         yield Running(lambda job: _with_cost(partial(drive_etcd.measure, ports, _task("", job)), job, pids), pids)
 
 
