@@ -113,6 +113,11 @@ def _broker_fails(truth, _subject=""):
     return bool(truth.coordinator) and (truth.is_stored is False or not truth.can_know)
 
 
+@claim("The chat works slowly")
+def _works_slowly(truth, _subject):
+    return bool(truth.coordinator) and any(code in ("slow_disk", "delay", "reorder") for code, *_rest in truth.faults)
+
+
 @claim("The chat stalls")
 def _stalls(truth, _subject):
     return any(code == "slow_disk" for code, *_rest in truth.faults) and not truth.is_stored

@@ -21,6 +21,7 @@ from coreto.journal.event_sentences import (
     REFUSAL_REASONS,
     ROLE_REASONS,
     SNAPSHOT_REASONS,
+    describe_handicap,
     sentence_for_code,
     write_span,
 )
@@ -51,6 +52,10 @@ SENTENCES: dict[Variant, str] = {
         "{who} runs for coordinator: it had withdrawn in favour of {higher}, which did not take over"
     ),
     (ev.PreVoteEnded, "yielded"): N_("{who} withdraws in favour of {higher}, which has a higher rank"),
+    (ev.PreVoteEnded, "runs_fit"): N_(
+        "{who} runs for coordinator: it is the highest rank that is fit (unfit: {unfit})"
+    ),
+    (ev.PreVoteEnded, "yielded_unfit"): N_("{who} is unfit, and withdraws in favour of {higher}"),
     (ev.PreVoteEnded, "denied"): N_(
         "{who} loses the pre-vote and does not run for coordinator: {denied} heard from a coordinator"
     ),
@@ -82,8 +87,11 @@ SENTENCES: dict[Variant, str] = {
     ),
     (ev.HandoverChanged, "asked"): N_("{asker} asks to take over: it has a higher rank, and its log is up to date"),
     (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker}, and accepts no more writes"),
+    (ev.HandoverChanged, "offered"): N_("{who} offers its role to {asker}, the highest rank that is ready"),
     (ev.HandoverChanged, "told"): N_("{who} asks {asker}, whose log is complete, to run for coordinator now"),
     (ev.HandoverChanged, "in_vain"): N_("{who} stays coordinator: {asker} did not take over in time"),
+    (ev.FitnessChanged, ""): N_("{who} is fit to coordinate again"),
+    (ev.FitnessChanged, "more"): N_("{who} is unfit: {why}"),
     (ev.RoleStarted, ""): N_("{who} is running again"),
     (ev.RoleEnded, ""): N_("{who} is down: {why}"),
     (ev.RoleEnded, "more"): N_("{who} is down: {why} ({detail})"),
@@ -149,6 +157,8 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.PreVoteEnded, "runs"): (N_("pre-vote granted"), N_("becomes candidate")),
     (ev.PreVoteEnded, "in_vain"): (N_("pre-vote granted"), N_("becomes candidate")),
     (ev.PreVoteEnded, "yielded"): (N_("withdraws"), N_("in favour of {higher}")),
+    (ev.PreVoteEnded, "runs_fit"): (N_("pre-vote granted"), N_("becomes candidate")),
+    (ev.PreVoteEnded, "yielded_unfit"): (N_("withdraws"), N_("in favour of {higher}")),
     (ev.PreVoteEnded, "denied"): (N_("pre-vote denied"), "{denied}"),
     (ev.PreVoteEnded, "unreached"): (N_("pre-vote fails"), N_("no majority")),
     (ev.Promised, ""): (N_("promise for epoch {epoch}"), N_("to {candidate}")),
@@ -164,8 +174,11 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.HandoverChanged, "waits_longer"): (N_("waits to take over"), "{time}"),
     (ev.HandoverChanged, "asked"): (N_("{asker} asks"), N_("to take over")),
     (ev.HandoverChanged, "agreed"): (N_("agrees to hand over"), N_("to {asker}")),
+    (ev.HandoverChanged, "offered"): (N_("offers its role"), N_("to {asker}")),
     (ev.HandoverChanged, "told"): (N_("hands over"), N_("to {asker}")),
     (ev.HandoverChanged, "in_vain"): (N_("gave up waiting for"), "{asker}"),
+    (ev.FitnessChanged, ""): (N_("fit again"),),
+    (ev.FitnessChanged, "more"): (N_("unfit to coordinate"),),
     (ev.Halted, ""): (N_("stops for good"),),
     (ev.StreamTrouble, ""): (N_("NATS works again"),),
     (ev.StreamTrouble, "more"): (N_("problem with NATS"),),
@@ -287,9 +300,9 @@ def _variant(event: Event) -> Variant:
             pass
         case ev.RoleChanged(coordinator=coordinator):
             code = "follows" if coordinator else ""
-        case ev.PreVoteEnded(outcome="runs", higher=higher):
-            code = "in_vain" if higher else "runs"
-        case ev.PreVoteEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
+        case ev.PreVoteEnded():
+            code = _pre_vote_variant(event)
+        case ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
             pass
         case ev.SnapshotChanged(step=code):
             pass
@@ -301,6 +314,7 @@ def _variant(event: Event) -> Variant:
             | ev.AddressChanged(host=detail)
             | ev.ClockJumped(name=detail)
             | ev.StreamTrouble(reason=detail)
+            | ev.FitnessChanged(handicap=detail)
         ):
             code = "more" if detail else ""
         case ev.ClockSet(by=by):
@@ -311,6 +325,16 @@ def _variant(event: Event) -> Variant:
         case _:
             code = _tapped_variant(event)
     return type(event), code
+
+
+def _pre_vote_variant(event: ev.PreVoteEnded) -> str:
+    if event.outcome == "runs" and event.higher:
+        return "in_vain"
+    if event.outcome == "runs" and event.unfit:
+        return "runs_fit"
+    if event.outcome == "yielded" and event.name in event.unfit:
+        return "yielded_unfit"
+    return event.outcome
 
 
 def _tapped_variant(event: Event) -> str:
@@ -331,28 +355,21 @@ def _tapped_variant(event: Event) -> str:
 def _placeholder_values(event: Event) -> dict[str, Any]:
     """Return the values for the placeholders in `SENTENCES` and `LABELS`: the event's fields, and some derived ones."""
     fields: dict[str, Any] = {name: getattr(event, name) for name in event.__struct_fields__}
-    for name in ("answered", "denied", "higher", "backers", "voters"):
+    for name in ("answered", "denied", "higher", "unfit", "backers", "voters"):
         if isinstance(fields.get(name), list | tuple):
             fields[name] = ", ".join(fields[name]) or _("nobody")
     fields["who"] = fields.get("name") or event.lane
     fields["its_role"] = sentence_for_code(ROLE_NAMES, event.role)
     fields["kilobytes"] = fields.get("bytes", 0) // 1000
     fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
+    fields["why"] = _reason_of(event)
     match event:
-        case ev.Halted(reason=reason, fields=details) | ev.StreamTrouble(reason=reason, fields=details):
-            fields["why"] = str(Sentence(reason, details)).removesuffix(".")
-        case ev.Violated():
-            fields["why"] = describe_violation(event)
-        case ev.ClockCorrected(how=how):
-            fields["why"] = sentence_for_code(CORRECTIONS, how)
         case ev.Applied(first=first, entries=entries):
             fields["last"] = first + len(entries) - 1
         case ev.DiskRoom(free=free):
             fields["room"] = free // 1024**2
         case ev.Sent() | ev.Received():
             fields["cargo"] = _message_summary(event)
-        case _ if type(event) in REASONS:
-            fields["why"] = sentence_for_code(REASONS[type(event)], fields["reason"])
     if "seconds" in fields:
         seconds = fields["seconds"]
         fields["time"] = write_duration(round(seconds, 3))
@@ -362,6 +379,22 @@ def _placeholder_values(event: Event) -> dict[str, Any]:
     if "first" in fields:
         fields["span"] = _write_range(fields["first"], fields["last"])
     return fields
+
+
+def _reason_of(event: Event) -> str:
+    match event:
+        case ev.Halted(reason=reason, fields=details) | ev.StreamTrouble(reason=reason, fields=details):
+            return str(Sentence(reason, details)).removesuffix(".")
+        case ev.Violated():
+            return describe_violation(event)
+        case ev.ClockCorrected(how=how):
+            return sentence_for_code(CORRECTIONS, how)
+        case ev.FitnessChanged():
+            return describe_handicap(event.handicap, event.seconds, event.best_seconds)
+        case _ if type(event) in REASONS:
+            return sentence_for_code(REASONS[type(event)], getattr(event, "reason", ""))
+        case _:
+            return ""
 
 
 def _write_range(first: int, last: int) -> str:

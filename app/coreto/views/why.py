@@ -71,7 +71,20 @@ def why_confirmed_coordinator(events: Sequence[Event], name: str, number: int) -
     established = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     rivals = [event.name for event in established if event.epoch == number and event.name != name]
     remarks = [explain_equal_epoch_numbers(rivals[-1], name, number)] if rivals else []
-    return " ".join([present, *remarks, _("What led to this:")]), election.chain
+    earlier_handicaps = [event for event in standing_handicaps(events) if event not in election.chain]
+    return " ".join([present, *remarks, _("What led to this:")]), [*earlier_handicaps, *election.chain]
+
+
+def standing_handicaps(events: Sequence[Event]) -> list[ev.FitnessChanged]:
+    """Return why each running server is unfit to coordinate at the end of these events."""
+    handicaps: dict[str, ev.FitnessChanged] = {}
+    for event in events:
+        match event:
+            case ev.FitnessChanged(name=name, handicap="") | ev.RoleEnded(name=name) | ev.RoleStarted(name=name):
+                handicaps.pop(name, None)
+            case ev.FitnessChanged(name=name):
+                handicaps[name] = event
+    return list(handicaps.values())
 
 
 def _election_of(events: Sequence[Event], name: str, number: int) -> ElectionExplanation | None:
@@ -153,6 +166,9 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
         # The coordinator has handed over, so it was still working, even if a server suspected it.
         signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
+    if isinstance(sign, ev.HandoverChanged) and sign.step == "offered":
+        handicaps = standing_handicaps([event for event in events if event.time <= sign.time])
+        return next((event.time for event in handicaps if event.name == old_coordinator), sign.time)
     if isinstance(sign, ev.HandoverChanged):
         # A handover has no fault as its cause. It begins with the latest wait before it, if there was one.
         return max((event.time for event in signs if event.time < sign.time), default=sign.time)
@@ -388,7 +404,7 @@ def _led_to(event: Event, elected: ev.RoleChanged, old_coordinator: str) -> bool
     """Whether an event belongs to the election that ended with the event `elected`.
 
     Some later events belong to it too: the winner's announcement and first acknowledged write, the servers that begin
-    to follow it, late votes, and the wait of a server with a higher rank that wants to take over.
+    to follow it, late votes, the wait of a higher rank that wants to take over, and what keeps it from that.
     """
     epoch = (elected.epoch, elected.epoch_id)
     match event:
@@ -398,6 +414,8 @@ def _led_to(event: Event, elected: ev.RoleChanged, old_coordinator: str) -> bool
             return number == elected.epoch
         case ev.RoleChanged(coordinator=coordinator, state="follower", epoch=number) if event.time > elected.time:
             return (coordinator, number) == (elected.name, elected.epoch)
+        case ev.FitnessChanged():
+            return True
         case ev.Promised() | ev.PromiseRefused():
             return (event.epoch, event.epoch_id) == epoch or event.time <= elected.time
         case ev.PreVoteStarted() | ev.PreVoteEnded() | ev.HandoverChanged() | ev.RoleChanged() | ev.Suspected():
@@ -414,6 +432,8 @@ def _happened_to(event: Event, name: str, *, runs_here: bool) -> bool:
             return suspect == name
         case ev.FaultChanged(target=target, source=source):
             return name in (target, source) and fault_of(event).affects != "clock"
+        case ev.FitnessChanged():
+            return event.name == name
         case ev.DiskRoom(state="fine"):
             return False
         case ev.DiskRoom(role="server") | ev.AddressChanged(role="server"):  # about the machine of a joined server

@@ -3,7 +3,7 @@
 A person at a terminal sees this form, unless the command ends with `all`.
 
 An election has five steps: the cause, who noticed it, why this server ran, its majority, and the result. If a server
-with a higher rank waits to take over, that is a sixth.
+with a higher rank waits to take over, or is unfit to, that is a sixth.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import CLIENTS, STREAM
 from coreto.texts import _
 from coreto.views.event_descriptions import describe_event
-from coreto.views.why import without_past_faults
+from coreto.views.why import standing_handicaps, without_past_faults
 
 Step = tuple[Event, str]
 """An event, and its description."""
@@ -34,7 +34,10 @@ def election_briefly(chain: Sequence[Event], journal: Sequence[Event] = ()) -> l
     suspicions = [event for event in earlier_events if isinstance(event, ev.Suspected)]
     ending = _victory(earlier_events, wins[-1]) if wins else _latest_attempts(chain)
     waits = [event for event in chain[len(earlier_events) :] if isinstance(event, ev.HandoverChanged)]
-    steps = [*_causes(earlier_events), *steps_briefly([*suspicions[:1], *ending, *waits[-1:]])]
+    unfit_names = {event.name for event in standing_handicaps(chain)}
+    waits = [event for event in waits if event.asker not in unfit_names]
+    fitness = _fitness_changes(chain, earlier_events)
+    steps = [*_causes(earlier_events), *steps_briefly([*fitness, *suspicions[:1], *ending, *waits[-1:]])]
     steps.sort(key=lambda step: chain.index(step[0]))
     if wins:
         return steps
@@ -145,6 +148,12 @@ def _causes(events: Sequence[Event]) -> list[Step]:
     return [(cuts[0], _("somebody cuts the network between {who} and {names}", who=who, names=others))]
 
 
+def _fitness_changes(chain: Sequence[Event], earlier_events: Sequence[Event]) -> list[Event]:
+    """Return who was unfit at the election, and the latest change of each server."""
+    latest = {event.name: event for event in chain if isinstance(event, ev.FitnessChanged)}
+    return list(dict.fromkeys([*standing_handicaps(earlier_events), *latest.values()]))
+
+
 def _victory(earlier_events: Sequence[Event], elected: ev.RoleChanged) -> list[Event]:
     """Return why the winner ran, the votes for it, and its election."""
     stages: dict[str, Event] = {}
@@ -154,7 +163,7 @@ def _victory(earlier_events: Sequence[Event], elected: ev.RoleChanged) -> list[E
                 stages["ran"] = event
             case ev.HandoverChanged(asker=elected.name, step="told"):
                 stages["ran"] = event
-            case ev.HandoverChanged(asker=elected.name, step="asked"):
+            case ev.HandoverChanged(asker=elected.name, step="asked" | "offered"):
                 stages["asked"] = event
             case ev.RoleChanged(name=elected.name, state="establishing", epoch=elected.epoch):
                 stages["votes"] = event
@@ -168,13 +177,13 @@ def _latest_attempts(events: Sequence[Event]) -> list[Event]:
 
 def _describe(event: Event) -> str:
     match event:
-        case ev.PreVoteEnded(outcome="runs", higher=(), answered=answered) if answered:
+        case ev.PreVoteEnded(outcome="runs", higher=(), unfit=(), answered=answered) if answered:
             return _(
                 "{who} is a candidate: nobody that answers ({names}) has a higher rank",
                 who=event.name,
                 names=_names(answered),
             )
-        case ev.PreVoteEnded(outcome="runs", higher=()):
+        case ev.PreVoteEnded(outcome="runs", higher=(), unfit=()):
             return _("{who} runs for coordinator", who=event.name)
         case ev.PreVoteEnded(outcome="unreached"):
             return _("{who} cannot run for coordinator: no majority answers it", who=event.name)

@@ -43,3 +43,16 @@ def test_only_a_reply_at_a_servers_own_port_shows_that_such_ports_are_reached(ta
     check = ClusterCheck(0.0, None, Memory())
     check.on_reply(Question(target, ""), {"name": "s3", "voters": VOTERS}, 0.0)
     assert check.observations().reaches_server_ports == is_reached
+
+
+def test_confirmation_that_takes_as_long_as_a_slow_write_still_shows_a_working_chat():
+    check, now, waiting = ClusterCheck(0.0, None, Memory()), 0.0, []
+    check.has_proxy = True
+    status = {"name": "s3", "role": "coordinator", "coordinator": "s3", "epoch": 1, "quorum": True, "voters": VOTERS}
+    while not check.is_done:
+        now += STEP_SECONDS
+        waiting += [(now + 3.5 * question.is_linear, question) for question in check.tick(now)]
+        for due_at, question in [item for item in waiting if item[0] <= now]:
+            waiting.remove((due_at, question))
+            check.on_reply(question, status, now)
+    assert check.state.writes == "stored"

@@ -49,6 +49,8 @@ def status_of(state):
         (observed(), {"cuts": (("s1", "proxy"),)}, "degraded", "The chat works: 3 of 3"),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "wait for s1, s2."),
+        (observed(), {"disk_delays": {"s3": 3.0}}, "degraded", "The chat works slowly. Messages may time out while"),
+        (observed(), {"disk_delays": {"s3": 5.0}}, "degraded", "The chat stalls"),
         (observed(["s1"], no_quorum=True), {}, "refused", "The chat has stopped here"),
         (replace(observed(), broker="silent"), {"states": {"proxy": "paused"}}, "unsent", "The proxy does not answer"),
         (

@@ -105,8 +105,8 @@ def split_and_killed():
     "name",
     marked(
         names(),
-        pytest.mark.nightly("the two dearest scenarios; CI runs the others"),
-        only=["highest-returns", "duplicate-requests"],
+        pytest.mark.nightly("the three dearest scenarios; CI runs the others"),
+        only=["highest-returns", "duplicate-requests", "slow-coordinator"],
     ),
 )
 def test_every_scenario_gives_its_expected_verdict(name):

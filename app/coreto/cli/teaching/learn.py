@@ -55,6 +55,7 @@ NUMBERED = (
     "only-in-memory", "broken-promise", "majority-is-not-enough",
     "request-reply", "publish-subscribe",
     "lamport", "berkeley", "bully-election", "majority-election", "replicated-chat",
+    "slow-coordinator",
 )  # fmt: skip
 """The steps by number, from 1: `coreto learn 3` is `first-chat`. An earlier release showed these numbers, so they must
 not change when the path is reordered. Add new names at the end."""

@@ -22,6 +22,7 @@ from coreto.core.health.observations import BrokerPath, Copy, Observations, Proc
 from coreto.core.health.state import ClusterState, Service, Voter, VoterState
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Halted
+from coreto.wire.vitals import Handicap
 
 HEARD_SECONDS = 3.5 * DEFAULTS.heartbeat
 """A voter that has answered the coordinator within this time is in contact with it."""
@@ -83,6 +84,7 @@ class _Assessment:
         lost_disks, survivor = self._lost_data() if service == "lost_data" else ((), "")
         # Only then is what `source` says about the coordinator and the class known to be up to date.
         is_current = service in ("working", "external")
+        slow_disks = self._slow_disks(voters) if service in ("working", "electing", "unknown") else ()
         return ClusterState(
             service=service,
             coordinator=source.name if service == "working" else source.coordinator if is_current else "",
@@ -112,7 +114,9 @@ class _Assessment:
             contact_count=self._contact_count(voters, service),
             spare_count=self._spare_count(voters) if service == "working" else None,
             is_margin_exact=not self._has_cut(voters),
-            slow_disks=self._slow_disks(voters) if service in ("working", "electing", "unknown") else (),
+            slow_disks=slow_disks,
+            disk_seconds=max((self._report.disk_delays[name] for name in slow_disks), default=0.0),
+            handicaps={name: handicap for name in alive if (handicap := self._handicap(name))},
             warnings=self._report.warnings,
         )
 
@@ -350,7 +354,7 @@ class _Assessment:
             return "cut_off"
         if self._was_restarted(name):
             return "alive"
-        if copy is not None and copy.behind is not None and copy.silent < HEARD_SECONDS:
+        if copy is not None and copy.behind is not None and copy.silent < self._usual_silence(name):
             return "alive"
         is_lost = copy is not None and copy.silent >= LOST_SECONDS
         if is_lost and self._has_slow_disk(name):  # it answers only between two writes, and no link is to blame
@@ -366,6 +370,21 @@ class _Assessment:
         if name in (self._observations.listed or ()) and copy.silent > UNLISTED_SECONDS:
             return "cut_off"
         return self._state_of_silent(name)
+
+    def _handicap(self, name: str) -> Handicap | None:
+        """Return why a voter cannot serve. If it has not answered us, the coordinator may have heard that."""
+        if self._coordinator is None or self._was_restarted(name):
+            return None
+        handicap = self._statuses.get(name, self._coordinator).handicaps.get(name)
+        # A handicap outlasts its fault by some seconds. But of the proxy we know the present.
+        is_over = handicap is not None and handicap.cause == "proxy" and not self._lacks_proxy(name)
+        return None if is_over else handicap
+
+    def _usual_silence(self, name: str) -> float:
+        """Return the seconds for which a live voter may be silent. One that is known to be slow gets its delay on
+        top, twice: a stop may follow a sync."""
+        handicap = self._handicap(name)
+        return HEARD_SECONDS + (2 * handicap.seconds if handicap else 0.0)
 
     def _state_without_coordinator(self, name: str, service: Service) -> VoterState:
         if self._was_restarted(name):
@@ -467,12 +486,15 @@ class _Assessment:
         return self._report.disk_delays.get(name, 0.0) >= SLOW_DISK_SECONDS
 
     def _slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
-        """Return the voters with a slow disk, unless the others are a majority, which can commit without them."""
+        """Return the voters with a slow disk for which a write waits. A majority can commit without a slow follower,
+        but a coordinator does nothing else during a sync."""
         usable_names = [
             name for name, voter in voters.items() if not self._is_stopped(name) and voter.state != "cut_off"
         ]
         slow_names = [name for name in usable_names if self._has_slow_disk(name)]
-        return () if 2 * (len(usable_names) - len(slow_names)) > len(voters) else tuple(slow_names)
+        has_quick_majority = 2 * (len(usable_names) - len(slow_names)) > len(voters)
+        coordinator = self._coordinator.name if self._coordinator else ""
+        return tuple(name for name in slow_names if name == coordinator or not has_quick_majority)
 
 
 def _current_processes(observations: Observations, processes: Processes | None) -> dict[str, ProcessState]:

@@ -25,11 +25,14 @@ import msgspec
 from coreto.core.health.assess import assess
 from coreto.core.health.observations import BrokerPath, Observation, Observations, Processes, read_status
 from coreto.core.health.state import ClusterState
+from coreto.core.settings import DEFAULTS
 from coreto.wire.request_readers import read_address
 from coreto.wire.server_list import ServerList, take_server_list
 
 CHECK_SECONDS_MAX = 2.5
-"""Maximum duration of a check on a fast network."""
+"""Maximum duration of a check on a fast network, unless a confirmation may still come."""
+CONFIRMATION_SECONDS_MAX = DEFAULTS.broker_budget
+"""A confirmation gets as much time as a write, or a chat that works slowly would count as unknown."""
 SETTLE_SECONDS = 1.2
 """A check that sees a new fault goes on for this long, in case the fault ends by itself. This is also the usual wait
 for a silent program (see `_wait_for`)."""
@@ -216,7 +219,7 @@ class ClusterCheck:
         questions = self._questions(now)
         is_all_asked = all(question in self._asked_at for question in questions)
         elapsed = now - self._began_at
-        self.is_done = elapsed >= CHECK_SECONDS_MAX + self._allowance or (is_all_asked and elapsed >= self._patience())
+        self.is_done = elapsed >= self._time_limit() or (is_all_asked and elapsed >= self._patience())
         due = [] if self.is_done else [question for question in questions if now >= self._due_at(question)]
         self._asked_at |= dict.fromkeys(due, now)
         self._unanswered.update(due)
@@ -226,7 +229,9 @@ class ClusterCheck:
         return self._ticked_at + GLANCE_SECONDS / 2
 
     def observations(self) -> Observations:
-        oldest_time = self._ticked_at - FRESH_SECONDS - self._allowance if not self._is_external else -inf
+        # Where the first confirmation took long, so does the next, and the replies so far must last until then.
+        slowness = self._first_confirmed_at - self._began_at if self._confirmation is not None else 0.0
+        oldest_time = self._ticked_at - FRESH_SECONDS - self._allowance - slowness if not self._is_external else -inf
         confirmation = self._confirmation
         return Observations(
             began_at=self._began_at,
@@ -337,6 +342,12 @@ class ClusterCheck:
 
     # When to stop.
 
+    def _time_limit(self) -> float:
+        is_unconfirmed = self.state.service == "unknown" or self.state.broker == "unconfirmed"
+        has_believer = any(seen.status.hears_coordinator for seen in self._statuses.values())
+        may_be_slow = is_unconfirmed and has_believer
+        return (CONFIRMATION_SECONDS_MAX if may_be_slow else CHECK_SECONDS_MAX) + self._allowance
+
     def _patience(self) -> float:
         """Return for how many seconds the check should run, given what it has seen so far."""
         silent_targets = {question.target for question in self._asked_at} - self._answering
@@ -405,4 +416,4 @@ def _rejoining_names(state: ClusterState) -> set[str]:
 def _outline(state: ClusterState) -> ClusterState:
     """Return a state without the figures that change all the time."""
     voters = {name: msgspec.structs.replace(voter, behind=None, silent=None) for name, voter in state.voters.items()}
-    return msgspec.structs.replace(state, voters=voters, epoch=None, last=None, statuses={}, warnings=())
+    return msgspec.structs.replace(state, voters=voters, epoch=None, last=None, statuses={}, warnings=(), handicaps={})

@@ -14,6 +14,7 @@ from typing import Any, Literal
 import msgspec
 
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
+from coreto.wire.vitals import Handicap
 
 ProcessState = Literal["running", "paused", "killed", "down"]
 """What the supervisor knows of a program. `paused` and `killed` are injected faults; `down` means that it stopped by
@@ -66,6 +67,11 @@ class ServerStatus(msgspec.Struct, frozen=True):
     commit: int | None = None
     """The highest log index that it knows to be committed."""
     rank: int | None = None
+    handicaps: Mapping[str, Handicap] = {}
+    """Why voters cannot serve as the coordinator, by name."""
+    preempts: bool | None = None
+    handover_delay: float | None = None
+    """If it outranks the coordinator: whether it will ask to take over, and after how many seconds without trouble."""
 
     @property
     def is_coordinator(self) -> bool:
@@ -171,7 +177,21 @@ def read_status(data: Mapping[str, Any]) -> ServerStatus:
         has_name_requests=bool(data.get("requested")),
         commit=_whole_number(data.get("commit")),
         rank=_whole_number(data.get("rank")),
+        handicaps=_handicaps(data.get("handicaps")),
+        preempts=_flag(data.get("preempt")),
+        handover_delay=_seconds(data.get("handover_delay")),
     )
+
+
+def _handicaps(value: object) -> dict[str, Handicap]:
+    try:
+        return msgspec.convert(value or {}, dict[str, Handicap])
+    except msgspec.ValidationError:
+        return {}
+
+
+def _seconds(value: object) -> float | None:
+    return value if isinstance(value, float) and 0 <= value < inf else None
 
 
 def _copies(rows: object, last: int | None) -> dict[str, Copy] | None:

@@ -12,7 +12,9 @@ from typing import Literal
 import msgspec
 
 from coreto.core.health.observations import BrokerPath, ProcessState, ServerStatus
+from coreto.core.settings import DEFAULTS
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
+from coreto.wire.vitals import Handicap
 
 Service = Literal["working", "electing", "no_quorum", "lost_data", "silent", "external", "unknown"]
 """What the servers can do together:
@@ -34,7 +36,7 @@ Writes = Literal["stored", "slow", "unsent", "misrouted", "waiting", "refused", 
 | value | cause |
 |---|---|
 | `stored` | the service works, and the broker reaches it |
-| `slow` | every majority has a disk so slow that the message may time out |
+| `slow` | the coordinator, or every majority, has a disk so slow that the message may time out |
 | `unsent` | the service works, but the broker passes nothing on; Coreto's own clients bypass it |
 | `misrouted` | the service works, but the broker reaches only servers without a majority |
 | `waiting` | an election |
@@ -148,6 +150,18 @@ class ClusterState(msgspec.Struct, frozen=True):
     """The voters whose disks make every write so slow that it may time out."""
     warnings: tuple[AddressChanged | DiskRoom | StreamTrouble, ...] = ()
     """Problems of the supervisor's computer, and of the NATS stream."""
+    handicaps: Mapping[str, Handicap] = {}
+    """Why live voters cannot serve as the coordinator, according to their own measurements."""
+    disk_seconds: float = 0.0
+    """The longest delay of the `slow_disks`."""
+
+    @property
+    def works_slowly(self) -> bool:
+        """Whether messages are stored, but wait for a slow server."""
+        if self.writes == "slow":
+            return self.service == "working" and self.disk_seconds < DEFAULTS.broker_budget
+        handicap = self.handicaps.get(self.coordinator)
+        return self.writes == "stored" and handicap is not None and handicap.is_slowness
 
     @property
     def majority(self) -> int:
@@ -244,6 +258,7 @@ class ClusterState(msgspec.Struct, frozen=True):
             self.cut_from_reference,
             self.false_announcement,
             self.slow_disks,
+            self.handicaps,
             self.warnings,
         )
         return self.service != "working" or not has_roles or not has_voters or any(troubles)

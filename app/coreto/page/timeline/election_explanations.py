@@ -21,6 +21,7 @@ _RELEVANT_EVENTS = (
     ev.Announced,
     ev.FirstAcknowledged,
     ev.HandoverChanged,
+    ev.FitnessChanged,
     ev.FaultChanged,
 )
 

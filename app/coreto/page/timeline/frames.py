@@ -50,7 +50,7 @@ BEAT, BEAT_ACK = "beat", "beat_ack"
 """The kinds that frames give an append without entries, and an ack that confirms nothing new."""
 ROUTINE_KINDS = frozenset(
     {BEAT, BEAT_ACK, "ready", "heartbeat", "answer", "list", "rank", "hello", "hello_answer", "join", "subscribe"}
-    | {"clock_ask", "clock_tell", "clock_adjust"}
+    | {"ping", "pong", "following", "clock_ask", "clock_tell", "clock_adjust"}
 )
 """Kinds of messages that are counted, but not listed one by one."""
 

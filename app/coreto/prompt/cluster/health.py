@@ -22,6 +22,7 @@ from coreto.core.health.state import BEHIND_MAX as BEHIND_MAX  # noqa: PLC0414 -
 from coreto.core.health.state import ClusterState, Voter, VoterState
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
+from coreto.prompt.cluster.fitness import handicap_text, waiting_text
 from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, stop_text, view_of
 from coreto.prompt.cluster.summary import line_of, margin_of
 from coreto.prompt.session import ChatSession
@@ -105,7 +106,8 @@ def health_of(view: ClusterView) -> Health:
     problems = _problems_of(view)
     words = verdict_of(view)
     # Only if nothing is wrong does the verdict go on to say whether all servers have the whole log.
-    sentences = (words.line, words.margin, *words.details, "" if problems else _describe_logs(servers))
+    logs = "" if problems else _describe_logs(servers)
+    sentences = (words.line, words.margin, *words.details, logs, waiting_text(view.state))
     return Health(view.coordinator, view.epoch, servers, problems, learners, " ".join(filter(None, sentences)))
 
 
@@ -264,6 +266,8 @@ def _trouble_of(name: str, cluster: ClusterState) -> str:
             "itself within seconds; if it lasts, type /promote {name}"
         )
         return _(template, name=name)
+    if name in cluster.handicaps:
+        return handicap_text(cluster, name)
     if voter.state == "alive" and voter.is_far_behind:
         return _("{name} is {count} log entries behind", name=name, count=voter.behind)
     return ""

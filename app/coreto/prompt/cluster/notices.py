@@ -15,6 +15,7 @@ from collections import deque
 import msgspec
 
 from coreto.core.health.state import VoterState, epoch_name
+from coreto.prompt.cluster.fitness import handicap_text
 from coreto.prompt.cluster.state import ClusterView, cut_links, link_warning
 from coreto.prompt.cluster.summary import voters_noun
 from coreto.texts import N_, SENTENCES, _
@@ -48,6 +49,8 @@ class Notices:
         self._cut_names: dict[str, set[str]] = {}
         """For the proxy and for the reference: the voters that a notice has reported as cut off from that role, until
         another notice reports the repair."""
+        self._unfit_names: set[str] = set()
+        """The voters that a notice has reported as unfit to coordinate."""
         self._before_problem: ClusterView | None = None
         """The last view before the current problem."""
         self._known_voters: dict[str, VoterState] = {}
@@ -124,6 +127,7 @@ class Notices:
             # External servers report no voters. Their epoch is shown as a bare number, not as `2.s3`.
             epoch = epoch_name(new_view.epoch, new_view.coordinator if new_view.voters else "")
             self.add(_(template, coordinator=new_view.coordinator, epoch=epoch))
+        self._compare_fitness(new_view)
         for text in _voter_notices(baseline, new_view, self._known_voters):
             self._record(text, is_shown=not is_reported)
         # Two coordinators in a row with the same epoch number look like a fault, so explain it.
@@ -132,6 +136,14 @@ class Notices:
             from coreto.views.why import explain_equal_epoch_numbers
 
             self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
+
+    def _compare_fitness(self, view: ClusterView) -> None:
+        """Give the measured reason once, when a voter becomes unfit. Only its own reply shows that this has ended."""
+        state = view.state
+        for name in sorted(state.handicaps.keys() - self._unfit_names):
+            self.add(f"{handicap_text(state, name)}.")
+        cured_names = {name for name, status in state.statuses.items() if name not in status.handicaps}
+        self._unfit_names = (self._unfit_names - cured_names) | state.handicaps.keys()
 
     def _compare_class(self, view: ClusterView) -> None:
         """Report that the teacher has closed or opened the class, unless the user did so here, or this is the first

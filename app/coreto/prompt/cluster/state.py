@@ -206,7 +206,7 @@ def _describe_outage(state: ClusterState) -> str:
     if state.stream_failure is not None:
         return notice(state.stream_failure)
     if state.writes == "slow":
-        return _("every majority needs a slow disk: messages may time out")
+        return _("every write waits for a slow disk: messages may time out")
     match state.service:
         case "lost_data":
             return _describe_lost_data(state)

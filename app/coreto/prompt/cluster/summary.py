@@ -18,11 +18,13 @@ def summary_of(state: ClusterState) -> str:
 def line_of(state: ClusterState) -> str:
     """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
     that no check describes, as in a recording."""
+    if state.works_slowly and not state.loses_publications:
+        return _("The chat works slowly.")
     match state.writes:
         case "stored" if not state.loses_publications:
             return _describe_majority(state)
         case "slow":
-            return _("The chat stalls: every majority has a slow disk.")
+            return _("The chat stalls: every write waits for a slow disk.")
         case "stored" | "unsent":
             return _("The chat works only for Coreto's own clients.")
         case "misrouted":

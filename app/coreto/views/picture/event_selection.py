@@ -554,7 +554,7 @@ CATEGORIES: dict[str, tuple[str, ...]] = {
     "clients": ("requests", "replies", "work", "answers", "publication"),
     "other": (),  # in a tapped system
     "clocks": ("clock_ask", "clock_tell", "clock_adjust"),
-    "heartbeats": ("ready", "heartbeat", "answer", "list", "status", "clock"),
+    "heartbeats": ("ready", "heartbeat", "answer", "list", "status", "clock", "ping", "pong", "following"),
 }
 """Categories of messages, the most important first."""
 STATE_EVENT = "state_event"

@@ -13,7 +13,7 @@ import { Host, lookOf, partLook, partOf, unknownSince, wearsRoof } from "../fram
 import { isStale, summarySentence } from "../frame/status.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
-import { ANNOUNCEMENT, PRE_VOTE, ballotOf, beginningOf, electionUpTo, exchangeOf, isConcluded, phaseMarks, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
+import { ANNOUNCEMENT, PRE_VOTE, ballotOf, beginningOf, electionUpTo, exchangeOf, handicapsOf, isConcluded, phaseMarks, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
 import { cutName, epochName, isCut, majorityOf, servers, votersOf } from "../model/cluster.js";
 import { currentCheck, quorum } from "../model/health.js";
 import { drawnServers } from "../model/machines.js";
@@ -77,6 +77,10 @@ function wordsOf({ words }) {
 function sentenceOf(told) {
   const { coordinator, epoch } = page.state;
   if (isStale()) return summarySentence();
+  const { roles } = page.state;
+  const unfit = handicapsOf(page.state, app.player.toldUntil()).find(({ event }) => roles[event.name].rank >= roles[coordinator]?.rank);
+  if (!told && unfit) return wordsOf(unfit);
+  if (told?.event.unfit) return wordsOf(told); // the short sentences speak of ranks alone
   if (!told) return coordinator ? electionTexts().reigns(coordinator, epochName(epoch, coordinator), ballotOf(page.state)?.promised ?? []) : summarySentence();
   return textFor(electionTexts().sentences, told.event) || wordsOf(told);
 }

@@ -14,13 +14,22 @@ export const PROMISE = 3;
 export const FIRST_ENTRY = 4;
 export const ANNOUNCEMENT = 5;
 
+/** Why each running server is unfit to coordinate, the highest rank first. @param {State} state @param {Told[]} told */
+export function handicapsOf({ roles }, told) {
+  const changes = told.filter(({ event }) => ["fitness_changed", "role_ended", "role_started"].includes(event.event));
+  const latest = new Map(changes.map((change) => [change.event.name, change]));
+  const standing = [...latest.values()].filter(({ event }) => event.handicap && roles[event.name]?.life === "up");
+  return standing.sort((one, other) => roles[other.event.name].rank - roles[one.event.name].rank);
+}
+
 /** The phase to which an event belongs; 0 for a cause, and −1 if it is no step of an election. @param {JournalEvent} event */
-export function phaseOf({ event, state, step, coordinator, on = true }) {
+export function phaseOf({ event, state, step, coordinator, handicap, on = true }) {
   if (event === "role_changed") {
     if (state === "follower") return coordinator ? -1 : 0;
     return state === "coordinator" ? FIRST_ENTRY : PROMISE;
   }
   if (event === "handover_changed") return step === "asked" || step === "told" ? 0 : -1;
+  if (event === "fitness_changed") return handicap ? 0 : -1;
   if (event === "fault_changed") return on ? 0 : -1;
   const phases = new Map([["role_ended", 0], ["halted", 0], ["suspected", SUSPICION], ["call_started", PRE_VOTE], ["call_ended", PRE_VOTE], ["promised", PROMISE], ["promise_refused", PROMISE], ["announced", ANNOUNCEMENT]]);
   return phases.get(event) ?? -1;
@@ -34,7 +43,7 @@ export function phaseOf({ event, state, step, coordinator, on = true }) {
  */
 export function isConcluded({ coordinator, roles }, events) {
   const announced = events.findLastIndex((event) => phaseOf(event) === ANNOUNCEMENT);
-  return Boolean(coordinator) && announced >= 0 && events.slice(announced + 1).every(({ name }) => roles[name]?.follows === coordinator);
+  return Boolean(coordinator) && announced >= 0 && events.slice(announced + 1).every(({ event, name }) => event === "fitness_changed" || roles[name]?.follows === coordinator);
 }
 
 /** The latest story that had begun by a moment, with its events. @param {import("./history.js").History} history @param {number} moment */

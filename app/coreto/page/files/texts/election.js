@@ -22,10 +22,10 @@ const en = {
   rules: (/** @type {number} */ majority, /** @type {number} */ voters) => [
     "No server is told of a failure. It can only wait for heartbeats.",
     "A server suspects when the connection breaks, or its timer runs out.",
-    "Of those that answer, the highest rank runs.",
+    "Of those that answer and are fit, the highest rank runs.",
     `${majority} of ${voters} suffice: the dead promise nothing, and any two majorities share a server.`,
     "With the noop on a majority, all entries before it are safe too.",
-    `The highest rank runs, and needs the promises of ${majority} of ${voters}.`,
+    `The highest fit rank runs, and needs the promises of ${majority} of ${voters}.`,
   ],
   majority: "A majority is more than half:",
   /** On the arrow between two servers. */
@@ -86,10 +86,10 @@ const pt = {
   rules: (majority, voters) => [
     "Ninguém é avisado de uma falha. Só resta esperar heartbeats.",
     "Um servidor suspeita se a conexão cai, ou se o timer dele acaba.",
-    "Entre os que respondem, concorre o de maior rank.",
+    "Entre os aptos que respondem, concorre o de maior rank.",
     `Bastam ${majority} de ${voters}: morto não promete, e duas maiorias sempre têm um servidor em comum.`,
     "Com o noop na maioria, as entradas anteriores também estão seguras.",
-    `Concorre o maior rank, e precisa da promessa de ${majority} de ${voters}.`,
+    `Concorre o maior rank apto, e precisa da promessa de ${majority} de ${voters}.`,
   ],
   majority: "Maioria é mais da metade:",
   arrows: {
