@@ -370,7 +370,9 @@ class Simulation:
                 continue
             count = effects[operation.data["message"]]
             has_failed = operation.code in DEFINITE_FAILURES or operation.code == "refused"
-            if count > 1 or (operation.code == "ok" and count != 1) or (has_failed and count):
+            count_min = 1 if operation.code == "ok" else 0
+            count_max = 0 if has_failed else 1
+            if not count_min <= count <= count_max:
                 self._fail("I8", f"{operation} has {count} effects")
 
     def _judge_reads(self) -> None:

@@ -193,7 +193,9 @@ class _Assessment:
             return None
         confirmed = self._observations.confirmation.status
         status = self._statuses.get(confirmed.name)
-        if status is None or not status.is_coordinator or status.lacks_quorum or status.epoch != confirmed.epoch:
+        if status is None or status.epoch != confirmed.epoch:
+            return None
+        if not status.is_coordinator or status.lacks_quorum:
             return None
         rivals = [other for other in self._statuses.values() if other.is_coordinator]
         return status if max(rival.epoch or 0 for rival in rivals) == (status.epoch or 0) else None
@@ -318,12 +320,15 @@ class _Assessment:
         has_data = has_data or (state == "alive" and behind is not None)
         # `last` is the last index of a log, so `coordinator.last - behind` is where the coordinator thinks that this
         # voter's log ends.
-        if behind and state == "cut_off" and status and (status.last or 0) > (coordinator.last or 0) - behind:
+        own_last = status.last if status else None
+        has_longer_log = behind and (own_last or 0) > (coordinator.last or 0) - behind
+        if state == "cut_off" and has_longer_log:
             # Its own log is longer than the coordinator knows, because its acknowledgements were lost.
             behind = None
-        if behind is None and state == "alive" and status and status.last is not None and coordinator.last:
+        lacks_figure = behind is None and state == "alive"
+        if lacks_figure and own_last is not None and coordinator.last:
             # Compare the lengths instead. Equal lengths do not prove equal logs, so 0 becomes "unknown".
-            behind = max(0, coordinator.last - status.last) or None
+            behind = max(0, coordinator.last - own_last) or None
         return Voter(state, behind, silent, has_replied=has_replied, has_data=has_data)
 
     def _has_just_replied(self, name: str, copy: Copy | None, coordinator: ServerStatus) -> bool:

@@ -269,7 +269,8 @@ class ClusterCheck:
         is_overdue = (
             now - self._began_at >= GLANCE_SECONDS or _CONFIRM not in self._unanswered or BROKER in self._skipped
         )
-        if not self._is_external and not is_confirmed and self._asked_at and is_overdue:
+        needs_confirmation = not self._is_external and not is_confirmed
+        if needs_confirmation and self._asked_at and is_overdue:
             questions += [_ANY_STATUS, *self._direct_confirmation()]
         if self._broker == "silent" and now - self._began_at >= RESEND_SECONDS:
             questions.append(_PING)
@@ -285,9 +286,10 @@ class ClusterCheck:
         questions = []
         for name in list(self.state.voters)[:VOTERS_ASKED_MAX]:
             addresses = [self._addresses.get(name)]
-            if name not in self._answering and (is_overdue or name in self._former.silent or not addresses[0]):
+            is_address_doubtful = name in self._former.silent or not addresses[0]
+            if name not in self._answering and (is_overdue or is_address_doubtful):
                 addresses.append(self._listed_addresses.get(name))
-            if name in self._former.silent or not addresses[0]:  # this computer may have lost its network address
+            if is_address_doubtful:  # this computer may have lost its network address
                 addresses.append(self._own_servers.get(name))
             questions += [Question(name, address) for address in dict.fromkeys(addresses) if address]
         questions += self._questions_for_learners()

@@ -437,7 +437,8 @@ class Node:
         """Become quiescent, unless something is under way that needs attention in every iteration."""
         replica = self.replica
         has_applied_whole_log = self.chat.applied == self.log.last.index
-        if self._pause.is_on or not has_applied_whole_log or self.requests.has_pending or self.snapshot.is_active:
+        has_work = not has_applied_whole_log or self.requests.has_pending or self.snapshot.is_active
+        if self._pause.is_on or has_work:
             return
         if replica.is_coordinating:
             is_membership_stable = not self.membership.learners and not self.membership.is_replacing

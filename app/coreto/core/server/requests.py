@@ -49,7 +49,7 @@ INCARNATION_SHIFT = 32
 
 def session_command(label: str) -> Command:
     """Return the command that registers a session. The index of its entry becomes the id of the session."""
-    return Command("open", RequestKey(0, 0, 0), text=label)
+    return Command("open", RequestKey(session_id=0, seq=0, first_unanswered=0), text=label)
 
 
 class RequestTable:
