@@ -147,7 +147,7 @@ class MessageSize:
 
     def on_full_message_sent(self, last_index: int, now: float) -> None:
         if self._timed_index == inf:
-            self._timed_index = last_index
+            self._timed_index = float(last_index)
             self._timed_since = now
 
     def on_received(self, index: int, now: float) -> None:
