@@ -1,7 +1,7 @@
 // The marks that the Log, Election and Lamport lenses draw for the frames of a run.
 
 import { servers } from "../../app/coreto/page/files/model/cluster.js";
-import { ANNOUNCEMENT, beginningOf, phaseMarks, storyAt } from "../../app/coreto/page/files/model/election.js";
+import { ANNOUNCEMENT, beginningOf, handicapsOf, phaseMarks, storyAt } from "../../app/coreto/page/files/model/election.js";
 import { PeopleCounter, latestOf } from "../../app/coreto/page/files/model/happenings.js";
 import { History } from "../../app/coreto/page/files/model/history.js";
 import { entryOf, lengthOf } from "../../app/coreto/page/files/model/log.js";
@@ -23,6 +23,7 @@ export default function marksOf(frames) {
     sends: events.filter(({ type }) => type === "send").map(({ entry }) => entry.index),
     receipts: events.filter(({ type }) => type === "receive").map(({ isAssumed }) => isAssumed),
     winner: story.winner,
+    unfit: handicapsOf(state, history.told).map(({ words }) => words.en),
     phases: phaseMarks(storyEvents, ANNOUNCEMENT + 1),
     beginning: beginningOf(story),
   };

@@ -9,6 +9,7 @@ import pytest
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import FaultChanged, PreVoteStarted, RoleChanged, Suspected
 from coreto.page.timeline.frames import frames_of_journal, with_own_times
+from coreto.simulator.lasting_faults import LastingFaults
 from coreto.simulator.script_text import role_text
 from tests.support.javascript import JavaScriptFunction
 from tests.support.lenses import scripted
@@ -106,3 +107,15 @@ def test_election_after_a_failure_without_an_event_begins_when_the_coordinator_f
     events, _stage = scripted(3, "run 1", *FAILURES[failure][0], "run 3")
     marks = drawn([event for event in events if not isinstance(event, FaultChanged)])
     assert marks["beginning"] == pytest.approx(failed_at, abs=2 * DEFAULTS.heartbeat)
+
+
+def test_election_lens_gives_the_reason_of_a_handover_until_the_cure():
+    events = []
+    run = LastingFaults(0, 3, sink=events.append)
+    run.cluster.without_proxy = {"s3"}
+    run.wait(8)
+    marks = drawn(events)
+    assert (marks["winner"], marks["unfit"]) == ("s2", ["s3 is unfit: it does not reach the proxy"])
+    run.cluster.without_proxy = set()
+    run.wait(7)
+    assert drawn(events)["unfit"] == []

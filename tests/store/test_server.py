@@ -80,6 +80,14 @@ def test_persisted_data_survives_a_crash(store, tmp_path):
         assert_everything(copy)
 
 
+def test_disk_test_reaches_the_disk_although_it_changes_nothing(store, tmp_path):
+    before = commits(tmp_path / "s1")
+    for number in (1, 2):
+        store.persist(Persist(number, tests_disk=True))
+    assert commits(tmp_path / "s1") == before + 2
+    assert_nothing(store)
+
+
 def test_a_disk_write_is_one_transaction(store, tmp_path):
     before = commits(tmp_path / "s1")
     store.persist(EVERYTHING)
