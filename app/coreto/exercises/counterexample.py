@@ -247,7 +247,7 @@ def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
     request_ids = set()
     for step in run.steps:
         # A repeated request is the same object. Two requests that are only equal come from different clients.
-        if step.kind is StepKind.REQUEST:
+        if step.is_client_request:
             if id(step.subject) in request_ids:
                 remarks[step] = _("the client repeats it")
             request_ids.add(id(step.subject))
@@ -321,7 +321,7 @@ def _repetition_sentences(run: Run) -> Iterator[str]:
     """If the goal was missed, say how often a client has repeated each request that is among the evidence."""
     assert run.failure is not None
     for named in run.failure.evidence if run.failure.is_late else ():
-        requests = [step for step in run.steps if step.kind is StepKind.REQUEST and step.subject is named.subject]
+        requests = [step for step in run.steps if step.is_client_request and step.subject is named.subject]
         if len(requests) > 1:
             yield _(
                 "The client kept repeating its request: {text} arrived {count} times, at the nodes {nodes}, and last "

@@ -22,7 +22,7 @@ from coreto.exercises.line_tracing import tracing_lines
 from coreto.exercises.node import Node
 from coreto.exercises.schedule import Schedule
 from coreto.exercises.solution import Solution
-from coreto.exercises.trace import Failure, Misuse, Report, Send, SetTimer, Step, StepKind, Store
+from coreto.exercises.trace import Failure, Misuse, Poll, Report, Send, SetTimer, Step, StepKind, Store
 from coreto.exercises.variables import describe, variables_of
 from coreto.texts import _
 
@@ -145,6 +145,8 @@ class NodeDriver:
             self._node.on_message(step.cause.node, unpack(step.subject.packed))
         elif step.kind is _TIMER:
             self._node.on_timer(self._timer_names[step.subject])  # type: ignore[arg-type]  # as she gave it
+        elif type(step.subject) is Poll:  # flat, and too frequent for a deep copy
+            self._node.on_request(step.subject.copy())
         else:
             self._node.on_request(unpack(_PACKER.pack(step.subject)))  # a deep copy, which she may change
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Hashable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
-from coreto.exercises.trace import FAULT_KINDS, FLOOD, Poll, Run, Step, StepKind
+from coreto.exercises.trace import FAULT_KINDS, FLOOD, Run, Step, StepKind
 
 ROUND_STEPS_MAX = 16
 """A round shows each path once for each node. If that needs more steps than this, it shows each path only once."""
@@ -97,8 +97,7 @@ def _end_of_disturbances(run: Run, is_flood: bool) -> int:
     network_end = 0.0
     request_ids = set()
     for position, step in enumerate(run.steps):
-        is_request = step.kind is StepKind.REQUEST and not isinstance(step.subject, Poll)
-        is_new_request = is_request and id(step.subject) not in request_ids
+        is_new_request = step.is_client_request and id(step.subject) not in request_ids
         if is_new_request:
             request_ids.add(id(step.subject))
         if step.kind is StepKind.NETWORK and not is_flood:  # a flood can end the run before a fault is over

@@ -129,6 +129,10 @@ class Step:
         return ", ".join(f"{lines[0]}-{lines[-1]}" if lines[1:] else str(lines[0]) for lines in ranges)
 
     @property
+    def is_client_request(self) -> bool:
+        return self.kind is StepKind.REQUEST and not isinstance(self.subject, Poll)
+
+    @property
     def text(self) -> str | None:
         """In our exercises: the text that a client has posted in this step, if any."""
         return self.subject.get("text") if self.kind is StepKind.REQUEST else None

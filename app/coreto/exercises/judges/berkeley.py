@@ -14,6 +14,7 @@ AGREEMENT_SECONDS = 0.01
 """Clocks agree if they differ by at most this."""
 DIVERGENCE_SECONDS = 0.1
 """Clocks that have agreed must never differ by more than this, unless a node crashes."""
+_TIME_POLL = Poll(type="time")
 
 
 class _Reading(NamedTuple):
@@ -46,7 +47,7 @@ class BerkeleyJudge(Judge):
 
     def periodic_requests(self, now: float) -> list[Request]:
         self._readings.clear()
-        return [Request(now, node, Poll(type="time")) for node in sorted(self.up_since)]
+        return [Request(now, node, _TIME_POLL) for node in sorted(self.up_since)]
 
     def on_request(self, step: Step) -> None:
         if not any(isinstance(action, Report) for action in step.actions):
@@ -55,7 +56,7 @@ class BerkeleyJudge(Judge):
 
     def on_report(self, step: Step, report: Report) -> None:
         # Only answers to the judge's request are comparable, because all nodes give those at the same instant.
-        if step.subject != {"type": "time"}:
+        if step.subject != _TIME_POLL:
             return
         self._readings[step.node] = _Reading(report.result["time"], step)
         if self._has_crashes or len(self._readings) < self.schedule.node_count:

@@ -158,4 +158,4 @@ def call_text(function: str, arguments: dict[str, str]) -> str:
 def _has_type(value: object, expected: type) -> bool:
     if expected is float:
         return isinstance(value, int | float) and math.isfinite(value)
-    return expected in (type(value), object)
+    return type(value) is expected or expected is object
