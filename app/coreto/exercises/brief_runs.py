@@ -40,8 +40,8 @@ BriefRunSource = Callable[[Random, int], Schedule]
 
 _OMIT_PARTNER, _OMIT_BYSTANDER = Move(Harm.OMIT, Victims.PARTNER), Move(Harm.OMIT, Victims.BYSTANDERS)
 _OMIT_OTHERS = Move(Harm.OMIT, Victims.OTHERS)
-_ABANDON = Move(Harm.ABANDON, Victims.ACTOR, 0)
-_TEAR = Move(Harm.TEAR, Victims.ACTOR, 0)
+_ABANDON = Move(Harm.ABANDON, Victims.ACTOR, strike_count=0)
+_TEAR = Move(Harm.TEAR, Victims.ACTOR, strike_count=0)
 # For `draw_rivalry`: the possible moves at a burst that begins a round, and at one that answers a message. Each has the
 # weight with which it is drawn.
 _ON_INITIATIVE = {(): 1, (_OMIT_BYSTANDER,): 3}
@@ -64,14 +64,14 @@ def draw_rivalry(random: Random, seed: int) -> Schedule:
     """
     receivers = random.sample(NODES, random.choice((1, 3, 3, 3, 3, 3, 3, 3)))
     requests = [Request(REQUEST_SECONDS, node, {"text": f"m{number}"}) for number, node in enumerate(receivers, 1)]
-    restart = random.choice(((), (Move(Harm.CRASH, Victims.OTHERS, 0),)))
+    restart = random.choice(((), (Move(Harm.CRASH, Victims.OTHERS, strike_count=0),)))
     strikes = [Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.KILL), *restart))]
     for number in range(1, ROUNDS_MAX + 1):
         for cue, weights in ((Cue.INITIATIVE, _ON_INITIATIVE), (Cue.REACTION, _ON_REACTION)):
             if moves := draw_weighted(random, weights):
-                strikes.append(Strike(cue, moves, 0.0, random.randrange(ROTATIONS), number))
+                strikes.append(Strike(cue, moves, rotation=random.randrange(ROTATIONS), occurrence=number))
         if random.random() < 0.35:
-            strikes.append(Strike(Cue.ANSWER, (Move(Harm.CRASH, Victims.ACTOR, 0),), occurrence=number))
+            strikes.append(Strike(Cue.ANSWER, (Move(Harm.CRASH, Victims.ACTOR, strike_count=0),), occurrence=number))
     return Schedule(seed, len(NODES), requests=tuple(requests), strikes=tuple(strikes), is_brief=True)
 
 
@@ -86,11 +86,13 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
     """
     hold = Move(random.choice((Harm.HOLD_SENT, Harm.HOLD_ANSWERS)))
     strikes = [
-        Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.KILL), Move(Harm.CRASH, Victims.PARTNER, 0))),
+        Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.KILL), Move(Harm.CRASH, Victims.PARTNER, strike_count=0))),
         Strike(random.choice((Cue.INITIATIVE, Cue.REACTION)), (hold,), occurrence=1),
     ]
     for number in range(2, ROUNDS_MAX + 1):
-        strikes.append(Strike(Cue.INITIATIVE, (_OMIT_BYSTANDER,), 0.0, random.randrange(ROTATIONS), number))
+        strikes.append(
+            Strike(Cue.INITIATIVE, (_OMIT_BYSTANDER,), rotation=random.randrange(ROTATIONS), occurrence=number)
+        )
     return Schedule(seed, len(NODES), strikes=tuple(strikes), is_brief=True)
 
 
@@ -129,8 +131,8 @@ def draw_torn_vote(random: Random, seed: int) -> Schedule:
     two stores.
     """
     strikes = [
-        Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.CRASH, Victims.ACTOR, 0))),
-        Strike(Cue.PROMPTED_STORES, (_TEAR,), 0.0, random.choice((0, random.randrange(ROTATIONS)))),
+        Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.CRASH, Victims.ACTOR, strike_count=0))),
+        Strike(Cue.PROMPTED_STORES, (_TEAR,), rotation=random.choice((0, random.randrange(ROTATIONS)))),
     ]
     hold: tuple[Move, ...]
     if random.random() < 0.5:  # the rival runs after the winner, of which it has heard nothing
@@ -139,19 +141,21 @@ def draw_torn_vote(random: Random, seed: int) -> Schedule:
         cue, rival_number, hold = (
             Cue.REACTION,
             1,
-            (Move(Harm.HOLD_SENT, Victims.ACTOR, 2), Move(Harm.DEAFEN, Victims.ACTOR, 2)),
+            (Move(Harm.HOLD_SENT, Victims.ACTOR, strike_count=2), Move(Harm.DEAFEN, Victims.ACTOR, strike_count=2)),
         )
     for number in range(1, ROUNDS_MAX + 1):
         moves = hold if number == rival_number else (_OMIT_BYSTANDER,)
-        strikes.append(Strike(cue, moves, 0.0, random.randrange(ROTATIONS), number))
+        strikes.append(Strike(cue, moves, rotation=random.randrange(ROTATIONS), occurrence=number))
     return Schedule(seed, len(NODES), strikes=tuple(strikes), is_brief=True)
 
 
 def draw_torn_stores(random: Random, seed: int) -> Schedule:
     """Crash several nodes of a chat between two stores, while texts arrive and a winner is replaced."""
-    replace_winner = random.choice((Move(Harm.ISOLATE), Move(Harm.CRASH), Move(Harm.CRASH, Victims.ALL, 0)))
+    replace_winner = random.choice(
+        (Move(Harm.ISOLATE), Move(Harm.CRASH), Move(Harm.CRASH, Victims.ALL, strike_count=0))
+    )
     strikes = [Strike(Cue.NEWS, (Move(Harm.REQUEST), replace_winner)), Strike(Cue.NEWS, (Move(Harm.REQUEST),))]
-    moves = random.choice(((_TEAR,), (_TEAR, Move(Harm.REPLAY, Victims.ACTOR, 0))))
+    moves = random.choice(((_TEAR,), (_TEAR, Move(Harm.REPLAY, Victims.ACTOR, strike_count=0))))
     strikes += _draw_tearing_reflexes(random, moves)
     first_request = Request(REQUEST_SECONDS, random.choice(NODES), {"text": "m1"})
     return Schedule(seed, len(NODES), requests=(first_request,), strikes=tuple(strikes), is_brief=True)
@@ -167,7 +171,7 @@ def draw_tears(random: Random, seed: int) -> Schedule:
 def draw_torn_requests(random: Random, seed: int) -> Schedule:
     """Give all nodes texts to send, and crash some of them between two stores."""
     strikes = [
-        Strike(Cue.GOAL, (Move(Harm.REQUEST, Victims.ALL),), 0.0, random.randrange(ROTATIONS))
+        Strike(Cue.GOAL, (Move(Harm.REQUEST, Victims.ALL),), rotation=random.randrange(ROTATIONS))
         for _round in range(ROUNDS_MAX)
     ]
     return Schedule(seed, len(NODES), strikes=(*strikes, *_draw_tearing_reflexes(random, (_TEAR,))), is_brief=True)
@@ -176,4 +180,4 @@ def draw_torn_requests(random: Random, seed: int) -> Schedule:
 def _draw_tearing_reflexes(random: Random, moves: tuple[Move, ...]) -> list[Strike]:
     """Make these moves at a random half of the first handlers that store more than once."""
     numbers = sorted(random.sample(range(1, 2 * TEARS_MAX + 1), TEARS_MAX))
-    return [Strike(Cue.STORES, moves, 0.0, random.randrange(ROTATIONS), number) for number in numbers]
+    return [Strike(Cue.STORES, moves, rotation=random.randrange(ROTATIONS), occurrence=number) for number in numbers]

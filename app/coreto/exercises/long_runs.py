@@ -27,13 +27,15 @@ def draw_absence(random: Random, seed: int) -> Schedule:
     rounds_before = random.choice((0, 1, 2))
     missed_rounds = ROUNDS - rounds_before - 1
     # The node stays down for `missed_rounds` strikes, and restarts with the one after them.
-    outage = Strike(Cue.GOAL, (Move(Harm.CRASH, Victims.ACTOR, missed_rounds + 1),), 0.0, random.randrange(ROTATIONS))
-    restart = Move(Harm.CRASH, random.choice((Victims.ACTOR, Victims.OTHERS, Victims.ALL)), 0)
+    outage = Strike(
+        Cue.GOAL, (Move(Harm.CRASH, Victims.ACTOR, missed_rounds + 1),), rotation=random.randrange(ROTATIONS)
+    )
+    restart = Move(Harm.CRASH, random.choice((Victims.ACTOR, Victims.OTHERS, Victims.ALL)), strike_count=0)
     strikes = (
         *(_TEXTS,) * rounds_before,
         outage,
         *(_TEXTS,) * missed_rounds,
-        Strike(Cue.GOAL, (restart,), 0.0, random.randrange(ROTATIONS)),
+        Strike(Cue.GOAL, (restart,), rotation=random.randrange(ROTATIONS)),
         _TEXTS,
     )
     return Schedule(seed, len(NODES), strikes=strikes, is_brief=True, is_long=True)

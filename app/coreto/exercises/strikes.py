@@ -198,13 +198,12 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
     Only a level with bad links and restarts may use this.
     """
-    # At each news, the actor's messages are scattered and it crashes briefly (a `strike_count` of 0). The arguments of
-    # `Strike` after the moves are `pause`, `rotation` and `occurrence`, so the loop below adds reflexes.
+    # At each news, the actor's messages are scattered and it crashes briefly. The loop below adds reflexes.
     request = (Move(Harm.REQUEST), Move(Harm.REQUEST, Victims.PARTNER)) if Harm.REQUEST in harms else ()
-    moves = (Move(Harm.SCATTER), Move(Harm.CRASH, Victims.ACTOR, 0), *request)
-    strikes = [Strike(Cue.NEWS, moves, 0.0, random.getrandbits(32)) for _strike in range(STRIKES_MIN)]
+    moves = (Move(Harm.SCATTER), Move(Harm.CRASH, Victims.ACTOR, strike_count=0), *request)
+    strikes = [Strike(Cue.NEWS, moves, rotation=random.getrandbits(32)) for _strike in range(STRIKES_MIN)]
     for number in range(1, 2 * REFLEX_COUNT + 1):
-        strikes.append(Strike(Cue.BURST, (Move(Harm.SCATTER),), 0.0, random.getrandbits(32), number))
+        strikes.append(Strike(Cue.BURST, (Move(Harm.SCATTER),), rotation=random.getrandbits(32), occurrence=number))
     if random.random() < 0.6:
         strikes += _draw_reflexes(random, harms, [Cue.ANSWER])
     return tuple(strikes)
@@ -212,9 +211,13 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
 def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> list[Strike]:
     """Restart each node that has just answered or learnt something, and show it an old message."""
-    moves = tuple(Move(harm, Victims.ACTOR, 0) for harm in (Harm.INTERRUPT, Harm.REPLAY) if harm in harms)
+    moves = tuple(Move(harm, Victims.ACTOR, strike_count=0) for harm in (Harm.INTERRUPT, Harm.REPLAY) if harm in harms)
     numbers = range(1, REFLEX_COUNT + 1)
-    return [Strike(cue, moves, 0.0, random.randrange(ROTATIONS), number) for number in numbers for cue in cues]
+    return [
+        Strike(cue, moves, rotation=random.randrange(ROTATIONS), occurrence=number)
+        for number in numbers
+        for cue in cues
+    ]
 
 
 def _draw_tactic(random: Random, harms: Collection[Harm], chances: _Chances) -> tuple[Move, ...]:
