@@ -14,7 +14,7 @@ from coreto.exercises.exercise_file import EXERCISE_MISTAKE, FORMS, ExerciseFile
 from coreto.exercises.limits import Limits
 from coreto.exercises.loader import load_exercise
 from coreto.exercises.observed_run import ObservedEvent, ObservedRun
-from coreto.exercises.schedule import LinkFault
+from coreto.exercises.schedule import LinkFault, Partition, Request, Schedule
 from coreto.exercises.search import Search
 from coreto.exercises.simulation import simulate
 from coreto.exercises.solution import Solution
@@ -133,13 +133,13 @@ def requests(nodes, random):
         ({'"two-phase-commit"': '"../x"'}, "NAME", "letters"),
         ({'"two-phase-commit"': '"lamport"'}, "NAME", "another name"),
         ({": bool": ": set"}, "REPORTS", "The types are"),
-        ({'"restarts"]': '"crashes"]'}, "LEVELS", 'no fault "crashes"'),
+        ({'"restarts"]': '"crashes"]'}, '"crashes"]', 'no fault "crashes"'),
         ({"node, request\n": "0, request\n"}, "def requests", "(seconds, node, dict)"),
         ({"random.random() < 0.9": "{1}"}, "def requests", "(seconds, node, dict)"),
         ({'("t1", "t2", "t3")': "iter(str, 0)"}, "def requests", "up to 200"),
         ({"random.uniform(0, 4)": "type(random)().random()"}, "def requests", "different requests"),
         (in_check_report("import time"), "import time", "may import only"),
-        (in_check_report("report.data['x']"), "['x']", "KeyError"),
+        (in_check_report("report.data['x']"), "['x']", "['x']`: KeyError"),
         (in_check_report("raise SystemExit"), "raise", "SystemExit"),
         (in_check_report("return False"), "def check_report", "return nothing"),
         (in_check_report("run.fail('x', 1)"), "run.fail", "and then events"),
@@ -164,6 +164,29 @@ def test_check_that_hangs_is_a_mistake_of_the_exercise(loop):
         pool.test_level(1, range(1))
 
 
+def test_message_that_a_later_partition_loses_is_marked():
+    vote = Request(time=1.0, node=2, content={"transaction": "t1", "vote": True})
+    partition = Partition(time=1.001, duration=1.0, side=frozenset({1}))
+    tested = search(edited(RIGHT, {'self.set_timer("retry", 0.4)': "pass"}))
+    failed = tested.inspect(Schedule(seed=0, node_count=3, faults=(partition,), requests=(vote,)))
+    step = tell(failed.run, 3)[0]
+    assert step.lost_receivers == [1]
+    assert "lost on its way" in step.actions[-1]
+
+
+def test_node_that_keeps_reporting_fails_at_its_line():
+    source = edited(RIGHT, {"self.report(": "for _ in range(1000): self.report("})
+    assert search(source, LENIENT_TASK).test_seed(1, 0).failure.line == line_with("self.report", source)
+
+
+@pytest.mark.processes
+def test_class_that_fails_alike_casts_doubt_on_the_exercise(coreto):
+    Path("typo.py").write_text(edited(TASK, {'"commit": bool': '"comit": bool'}))
+    for name in ("ana.py", "bia.py"):
+        Path(name).write_text(RIGHT)
+    assert "Check typo.py" in coreto("simulate", "ana.py", "bia.py", "--exercise", "typo.py").stdout
+
+
 def test_quotes_in_the_task_stay_text_in_the_starter():
     text = 'C:\\new """" {x}'
     file = ExerciseFile(Path("task.py"), f"{text!r}\n{TASK}")
@@ -174,6 +197,7 @@ def test_quotes_in_the_task_stay_text_in_the_starter():
 def test_printed_commands_lead_from_the_task_to_a_drawn_failure(coreto):
     shown = coreto("learn", "my task.py")
     assert "Node 1 coordinates." in shown.stdout
+    assert "a bad network (lost messages, late messages, duplicated messages)" in shown.stdout
     assert shown.stderr == ""
     tested = coreto(*shlex.split(shown.stdout.partition("To test it: coreto ")[2].splitlines()[0]), "--json")
     failure = json.loads(tested.stdout)["failure"]
@@ -204,6 +228,7 @@ def test_class_is_judged_by_the_teachers_file_and_nobody_fails_for_its_mistake(c
     finished = coreto("simulate", "class", "--exercise", "class/task.py", "--seeds", "0-1", "--json")
     rows = json.loads(finished.stdout)["files"]
     assert [row["result"] for row in rows] == ["passed", "failed", "no verdict", "no solution"]
+    assert rows[1]["line"] == line_with("self.report", HASTY)
     assert "written in Java" in rows[-1]["sentence"]
     assert (finished.returncode, finished.stderr.count("IndexError")) == (2, 1)
 

@@ -61,6 +61,7 @@ from coreto.exercises.strikes import (
     draw_strikes,
 )
 from coreto.texts import N_, _
+from coreto.texts.user_text import excerpt
 
 _SOURCES_BY_FAULT: dict[str, tuple[FaultSource, ...]] = {
     "losses": (losses,),
@@ -104,6 +105,8 @@ class Level(NamedTuple):
     occasional_runs: tuple[OccasionalRun, ...] = ()
     """Add new runs at the end of these. The aimed runs of a seed share one random generator, so a run in an earlier
     place would change what the later ones draw, and a seed would not repeat a failure of an earlier release."""
+    fault_names: tuple[str, ...] = ()
+    """The faults as an exercise file has named them."""
 
     @property
     def harms(self) -> list[Harm]:
@@ -142,9 +145,10 @@ class Exercise(NamedTuple):
         """The name of the starter. A teacher's file is often named after its exercise, so her starter is not."""
         return self.name.replace("-", "_") + (".py" if self.is_ours else "_node.py")
 
-    def level_title(self, level_number: int) -> str:
+    def level_heading(self, level_number: int) -> str:
         title = self.levels[level_number - 1].title
-        return _(title) if self.is_ours else title
+        title = _(title) if self.is_ours else title
+        return _("level {number} of {count}, {title}", number=level_number, count=len(self.levels), title=title)
 
     def runs_per_seed(self, level_number: int) -> int:
         """Return how many runs every seed has, without the occasional ones."""
@@ -193,9 +197,19 @@ def name_in(word: str) -> str:
     return word.removesuffix(".py").replace("_", "-")
 
 
+def unknown_exercise_sentence(name: str) -> str:
+    return _(
+        "If {name} is a teacher's own exercise, name its file: --exercise FILE. Coreto has none of that name. The "
+        "exercises are: {names}.",
+        name=excerpt(name),
+        names=", ".join(EXERCISES),
+    )
+
+
 def level_with(title: str, faults: Collection[str]) -> Level:
     """Return a level that has these of the `FAULT_NAMES`, and no other fault."""
-    sources = [source for name in FAULT_NAMES if name in faults for source in _SOURCES_BY_FAULT[name]]
+    names = tuple(name for name in FAULT_NAMES if name in faults)
+    sources = [source for name in names for source in _SOURCES_BY_FAULT[name]]
     if "restarts" in faults and "losses" in faults:
         sources.append(forgetful_bridges)
     return Level(
@@ -203,6 +217,7 @@ def level_with(title: str, faults: Collection[str]) -> Level:
         tuple(sources),
         has_permanent_crashes="permanent-crashes" in faults,
         occasional_runs=(_TEARS,) if "restarts" in faults else (),
+        fault_names=names,
     )
 
 

@@ -121,7 +121,10 @@ def _test_levels(verdict: FileVerdict, assignment: Assignment, pool: WorkerPool)
         if failed_run := pool.test_level(level, assignment.seeds):
             verdict.failed_level = level
             verdict.failed_seed = failed_run.schedule.seed
-            raise FailureError(failed_run.failure._replace(evidence=(), reports=()))
+            failure = failed_run.failure
+            if named_reports := [report for report in failure.reports if report]:
+                failure = failure._replace(line=named_reports[-1].line)
+            raise FailureError(failure._replace(evidence=(), reports=()))
         verdict.passed_levels.append(level)
         if level == 1:
             verdict.messages = pool.count_messages()

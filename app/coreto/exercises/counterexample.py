@@ -106,8 +106,7 @@ class ToldStep(msgspec.Struct, frozen=True):
     lines: list[int] = []
     """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
     path: str = ""
-    """`lines` and `repetitions` as a sentence. Only the steps of a round, and the evidence of a missed goal or of a
-    teacher's check, have it."""
+    """`lines` and `repetitions` as a sentence. Only the steps of a round, and `_steps_with_path`, have it."""
 
 
 class ToldEvent(NamedTuple):
@@ -200,7 +199,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     essential = {*marked, *counts, *(step for event in story for step in (event.step, event.step.cause))}
     remarks = _remarks(run, numbers)
     states = dict.fromkeys(range(1, node_count + 1), _STARTING)
-    has_evidence_paths = run.failure.is_late or bool(run.failure.reports)
+    steps_with_path = {*counts, *_steps_with_path(run, marked)}
     told_steps = []
     for step in run.steps:
         # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
@@ -214,7 +213,6 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
         is_in_middle = STEPS_MAX // 2 < numbers[step] <= len(numbers) - STEPS_MAX // 2
         if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
             continue
-        has_path = step in counts or (step in marked and has_evidence_paths)
         told_step = ToldStep(
             number=numbers[step],
             time=round(step.time, 3),
@@ -225,15 +223,26 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
             cause=numbers.get(step.cause) if step.cause else None,
             changes=changes,
             actions=list(_action_sentences(step)),
-            lost_receivers=sorted({send.receiver for send in step.actions if isinstance(send, Send) and send.is_lost}),
+            lost_receivers=sorted(
+                {send.receiver for send in step.actions if isinstance(send, Send) and send.never_arrives}
+            ),
             is_evidence=step in marked,
             nodes=[_told_node(state) for state in states.values()],
             repetitions=counts.get(step, 0),
             lines=list(step.lines),
-            path=_path_sentence(step, counts.get(step, 0)) if has_path else "",
+            path=_path_sentence(step, counts.get(step, 0)) if step in steps_with_path else "",
         )
         told_steps.append(told_step)
     return told_steps
+
+
+def _steps_with_path(run: Run, marked: set[Step]) -> set[Step]:
+    """Return the steps whose lines the diagram lists, apart from the round of a loop."""
+    assert run.failure is not None
+    is_teachers_check = bool(run.failure.reports)
+    if is_teachers_check and run.failure.is_late:  # she can name a request, but not the step that left it unanswered
+        return {step for step in run.steps if step.lines}
+    return marked if is_teachers_check or run.failure.is_late else set()
 
 
 def _numbers(run: Run) -> dict[Step, int]:
@@ -445,6 +454,8 @@ def _action_sentence(actions: list[Action]) -> str:
 def _receiver_text(send: Send) -> str:
     if send.is_lost:
         return _("{node} (lost)", node=send.receiver)
+    if send.never_arrives:
+        return _("{node} (lost on its way, in a partition)", node=send.receiver)
     return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
 
 

@@ -49,6 +49,12 @@ class ExerciseFile(NamedTuple):
         match = re.search(rf"^[^\S\n]*(?:def\s+{name}\b|{name}\b *[:=])", self.source, re.MULTILINE)
         return self.source.count("\n", 0, match.start()) + 1 if match else None
 
+    def line_of_string(self, value: object, name: str) -> int:
+        """Return the line of a string in the definition of `name`, or else the definition's first line."""
+        start = self.line_of(name) or 1
+        lines = enumerate(self.source.split("\n")[start - 1 :], start)
+        return next((number for number, line in lines if f'"{value}"' in line.replace("'", '"')), start)
+
     def mistake(self, problem: str, line: int | None) -> Failure:
         sentence = _(
             "{place}: the exercise has a mistake, which counts against no solution. {problem}",
@@ -72,4 +78,7 @@ class ExerciseFile(NamedTuple):
             frames = traceback.walk_tb(error.__traceback__)
             lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
             text = excerpt(traceback.format_exception_only(error)[-1].strip(), SENTENCE_CHARACTERS_MAX)
-            self.reject(text, lines[-1] if lines else None)
+            if not lines:
+                self.reject(text, line=None)
+            code = excerpt(self.source.split("\n")[lines[-1] - 1].strip(), SENTENCE_CHARACTERS_MAX)
+            self.reject(f"`{code}`: {text}", lines[-1])

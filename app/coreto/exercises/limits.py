@@ -48,6 +48,8 @@ BACKSTOP_SECONDS = 3.0 if sys.platform == "win32" else 0.5
 WAITING_SECONDS_MAX = 180
 """Real seconds for which one handler may block without using the processor. This applies only if `Limits.total_seconds`
 is set, as it is when a whole class is judged."""
+EXERCISE_RUN_SECONDS = 30
+"""Processor time for all calls of a teacher's code in one run. Each call has the limit of a handler."""
 QUIT_STATUS = 130
 """The exit status of a worker that ends without a result, for example after `q` in the debugger."""
 TOO_SLOW = "too-slow"
@@ -117,6 +119,9 @@ class Watchdog(Monitor):
         self._exercise_file = exercise_file
         self._exercise_seconds = 0.0
         """The time that the teacher's code has used in this run, estimated from the samples."""
+        self._exercise_call: FrameType | None = None
+        self._exercise_call_seconds = 0.0
+        """The outermost frame of her last sampled call, and that call's share of the time."""
         self._sampled_at = time.process_time()
         self._is_parent_alive = _parent_probe()
         self._step_count = 0
@@ -219,8 +224,14 @@ class Watchdog(Monitor):
             self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
         # Code that waits uses no processor time, but must reach the limit after `WAITING_SECONDS_MAX` too.
         seconds_min = self._limits.handler_seconds * SAMPLE_SECONDS / WAITING_SECONDS_MAX
-        self._exercise_seconds += max(self._sampled_at - previous_time, seconds_min)
-        if self._exercise_seconds > self._limits.handler_seconds:
+        seconds = max(self._sampled_at - previous_time, seconds_min)
+        if frames[-1] is not self._exercise_call:
+            self._exercise_call, self._exercise_call_seconds = frames[-1], 0.0
+        self._exercise_call_seconds += seconds
+        self._exercise_seconds += seconds
+        if self._exercise_seconds > EXERCISE_RUN_SECONDS:
+            self._end(file.time_mistake(EXERCISE_RUN_SECONDS, line))
+        if self._exercise_call_seconds > self._limits.handler_seconds:
             self._end(file.time_mistake(self._limits.handler_seconds, line_of_loop(file.source, {line})))
 
     def _restart_count(self, step: Step | None) -> None:

@@ -132,7 +132,7 @@ def _levels(file: ExerciseFile, levels: object) -> tuple[Level, ...]:
                     name=excerpt(describe(fault)),
                     names=", ".join(FAULT_NAMES),
                 )
-                file.reject(problem, file.line_of("LEVELS"))
+                file.reject(problem, file.line_of_string(fault, "LEVELS"))
     return tuple(level_with(excerpt(title), faults) for title, faults in levels.items())
 
 

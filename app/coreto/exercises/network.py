@@ -116,6 +116,8 @@ class Network:
         # A partition also loses the messages that were already on their way when it began.
         if not self._partitions or not self._is_cut(cause.node, send.receiver):
             self._receive(cause, send)
+        else:
+            send.is_cut_off = True
 
     def _is_cut(self, sender: int, receiver: int) -> bool:
         now = self._scheduler.now

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from itertools import zip_longest
 
-from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
 from coreto.exercises.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.goal import LONG_HOLD_SEED
 from coreto.exercises.judges.judge import Judge
@@ -49,7 +49,8 @@ def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -
         'The class must name its exercise, as in exercise = "lamport". The exercises are: {names}.',
         names=", ".join(EXERCISES),
     )
-    sentence += " " + _("For a teacher's own exercise, name its file: --exercise FILE.")
+    if isinstance(name, str):
+        sentence = unknown_exercise_sentence(name)
     line = solution.line_of("exercise") or solution.line_of(solution.node_class.__name__)
     raise FailureError(Failure("exercise", sentence, line=line))
 

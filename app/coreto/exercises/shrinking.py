@@ -45,6 +45,8 @@ def shrink(
 
     Each simpler schedule that fails becomes the new starting point. `step_count` is the length of the failed run.
     """
+    if failure.rule == TOO_MANY_REPORTS:  # each attempt would take seconds, and the failure names its line
+        return schedule
     steps_left = min(max(SHRINK_RUNS * step_count, SHRINK_STEPS_MIN), SHRINK_STEPS_MAX)
     if failure.rule == FLOOD:  # detect the growing traffic early, so that each attempt is short
         schedule = replace(schedule, expects_flood=True)

@@ -23,6 +23,12 @@ class Send:
     """The message as MessagePack."""
     is_lost: bool = False
     is_duplicated: bool = False
+    is_cut_off: bool = False
+    """Whether a partition that began later has lost the message, or its duplicate, on its way."""
+
+    @property
+    def never_arrives(self) -> bool:
+        return self.is_lost or (self.is_cut_off and not self.is_duplicated)
 
 
 @dataclass(slots=True)

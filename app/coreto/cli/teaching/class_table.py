@@ -16,7 +16,7 @@ from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.teaching.class_files import ClassFile, Content, read_class, skipped
 from coreto.cli.teaching.class_roster import Entry, roster
-from coreto.cli.teaching.exercises import chosen_levels, chosen_seeds
+from coreto.cli.teaching.exercises import DEFAULT_SEEDS, chosen_levels, chosen_seeds
 from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
 from coreto.exercises.class_verdicts import Assignment, FileVerdict, judge_class
@@ -90,6 +90,7 @@ def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> in
         show_data({"seeds": [assignment.seeds[0], assignment.seeds[-1]], "files": rows, "skipped": skipped_names})
     else:
         show_lines(_lines(rows, skipped_names, own))
+        show_lines(_cautions(verdicts, assignment))
     if csv_path is not None:
         _write_csv(csv_path, rows, excel=options.excel)
     failures = [verdict.failure for verdict in verdicts if verdict.failure]
@@ -97,6 +98,20 @@ def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> in
         say(mistakes[0].sentence)
         return USAGE
     return _exit_status(verdicts)
+
+
+def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
+    """Return what the teacher should know before she grades by the table."""
+    lines = []
+    if (seeds := assignment.seeds) != DEFAULT_SEEDS:
+        lines.append(_("Seeds tested: {first} to {last}.", first=seeds[0], last=seeds[-1]))
+    rules = Counter(verdict.failure.rule for verdict in verdicts if verdict.failure and verdict.result == "failed")
+    most_fail_alike = max(rules.values(), default=0) > max(len(verdicts) / 2, 1)
+    has_pass = any(verdict.failure is None for verdict in verdicts)
+    if assignment.exercise_file and most_fail_alike and not has_pass:
+        file = assignment.exercise_file.path
+        lines.append(_("Nobody passes, and most fail in the same way. Check {file} with a right solution.", file=file))
+    return lines
 
 
 def _exit_status(verdicts: list[FileVerdict]) -> int:

@@ -60,9 +60,7 @@ def show_own_exercise(own: OwnExercise, *, as_json: bool) -> int:
         task = {"text": exercise.text, "levels": [level.title for level in exercise.levels]}
         show_data({"exercise": exercise.name, "file": str(path), "written": is_written, **task})
         return DONE
-    for line in exercise.text.split("\n"):
-        _print(*_wrap(line) or [""])
-    _print("", *(_level_heading(exercise, level) for level in chosen_levels(exercise, level=None)), "")
+    _print(*own.task_lines(), "")
     _introduce_starter(path, own=own, is_written=is_written)
     return DONE
 
@@ -153,7 +151,7 @@ class _Session:
     def test(self, pool: WorkerPool) -> None:
         exercise = self._exercise = pool.exercise
         for level in chosen_levels(exercise, self._options.level):
-            heading = _level_heading(exercise, level)
+            heading = exercise.level_heading(level)
             failed_run = self._test_level(pool, level, heading)
             if self._is_debugging:
                 schedule = failed_run.schedule if failed_run else pool.draw_schedule(level, self._seeds[0])
@@ -266,7 +264,7 @@ class _Session:
         assert self._exercise is not None
         assert self._failed_level is not None
         page = counterexample_page(
-            title=f"{self._path.name} · {_level_heading(self._exercise, self._failed_level)}",
+            title=f"{self._path.name} · {self._exercise.level_heading(self._failed_level)}",
             sentence=self.failure.sentence,
             source_location=self._place_of(self.failure),
             command=self._repeat_command(),
@@ -285,6 +283,11 @@ class _Session:
             return pool.test_level(
                 level, self._seeds, lambda seed: counting_line.show(_("{level}: seed {seed}", level=heading, seed=seed))
             )
+        except FailureError as error:
+            if self._is_debugging and error.failure.rule == EXERCISE_MISTAKE:  # show the teacher's `print` too
+                counting_line.clear()
+                pool.debug(pool.draw_schedule(level, self._seeds[0]), sys.stderr)
+            raise
         finally:
             counting_line.clear()
 
@@ -337,11 +340,6 @@ def chosen_levels(exercise: Exercise, level: int | None) -> range:
         sentence = _("The exercise {name} has the levels 1 to {count}.", name=exercise.name, count=level_count)
         raise CommandError(sentence, USAGE)
     return range(level, level + 1)
-
-
-def _level_heading(exercise: Exercise, level: int) -> str:
-    title = exercise.level_title(level)
-    return _("level {number} of {count}, {title}", number=level, count=len(exercise.levels), title=title)
 
 
 def _progress_file(data_folder: str | None) -> ProgressFile:

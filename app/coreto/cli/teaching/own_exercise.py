@@ -12,14 +12,22 @@ from typing import NamedTuple
 
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
-from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
+from coreto.exercises.catalogue import EXERCISES, Exercise, name_in, unknown_exercise_sentence
 from coreto.exercises.exercise_file import ExerciseFile
 from coreto.exercises.source_files import read_source
 from coreto.exercises.trace import FailureError
 from coreto.exercises.worker_pool import WorkerPool
-from coreto.texts import _
+from coreto.texts import N_, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 
+_FAULT_WORDS = {
+    "losses": N_("lost messages"),
+    "delays": N_("late messages"),
+    "duplicates": N_("duplicated messages"),
+    "restarts": N_("crashes and restarts"),
+    "partitions": N_("partitions"),
+    "permanent-crashes": N_("nodes that stay down"),
+}
 _IDLE_NODE = "from coreto import Node\nclass Idle(Node): pass\n"
 _STARTER = '''"""{text}
 """
@@ -50,9 +58,17 @@ class OwnExercise(NamedTuple):
     file: ExerciseFile
     exercise: Exercise
 
+    def task_lines(self) -> list[str]:
+        """Return the task's text, and each level with its faults."""
+        lines = [*self.exercise.text.split("\n"), ""]
+        for number, level in enumerate(self.exercise.levels, 1):
+            faults = ", ".join(_(_FAULT_WORDS[name]) for name in level.fault_names)
+            lines.append(self.exercise.level_heading(number) + (f" ({faults})" if faults else ""))
+        return lines
+
     def starter(self) -> str:
         lines = (
-            self.exercise.text,
+            *self.task_lines(),
             "",
             _("To test it: {command}", command=simulate_command(self.exercise.file_name, self)),
             _("What a node can do: {command}", command="coreto guide exercises"),
@@ -77,9 +93,7 @@ def own_exercise_of(flag_value: str | None) -> OwnExercise | None:
     if name_in(flag_value) in EXERCISES and not is_exercise_file(path):
         return None
     if not (os.path.lexists(path) or path.suffix):
-        names = ", ".join(EXERCISES)
-        sentence = _("There is no exercise {name}. The exercises are: {names}.", name=flag_value, names=names)
-        raise CommandError(sentence + " " + _("For a teacher's own exercise, name its file: --exercise FILE."), USAGE)
+        raise CommandError(unknown_exercise_sentence(flag_value), USAGE)
     return open_exercise(read_exercise_file(path))
 
 
