@@ -24,6 +24,7 @@ from scripts.measuring.inside import AllInOne
 from scripts.measuring.steps import a_village, wait_for_coordinator
 from tests.faults.village import CrashableCluster
 from tests.support.plain import Context
+from tests.support.ports import accepts
 from tests.support.waiting import wait_until
 
 TRIAL_SECONDS = 30.0
@@ -84,6 +85,8 @@ def without_broker(village: CrashableCluster | AllInOne) -> float:
         seconds = time.monotonic() - began
     killing.join()
     village.start("broker")
+    port = int(village.broker.rpartition(":")[2])
+    wait_until(lambda: accepts(port), "the broker listens again", TRIAL_SECONDS)
     with Client(village.broker, through="broker") as client:
         client.publish(USER, CHANNEL, "after")
     return seconds
