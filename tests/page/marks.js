@@ -1,7 +1,13 @@
 // The marks that the Log, Election and Lamport lenses draw for the frames of a run.
 
 import { servers } from "../../app/coreto/page/files/model/cluster.js";
-import { ANNOUNCEMENT, beginningOf, handicapsOf, phaseMarks, storyAt } from "../../app/coreto/page/files/model/election.js";
+import {
+  ANNOUNCEMENT,
+  beginningOf,
+  handicapsOf,
+  phaseMarks,
+  storyAt,
+} from "../../app/coreto/page/files/model/election.js";
 import { PeopleCounter, latestOf } from "../../app/coreto/page/files/model/happenings.js";
 import { History } from "../../app/coreto/page/files/model/history.js";
 import { entryOf, lengthOf } from "../../app/coreto/page/files/model/log.js";
