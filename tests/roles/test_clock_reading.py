@@ -42,6 +42,7 @@ class Listening:
 
     def __init__(self) -> None:
         self.heard_at = 0.0
+        self.fitness_monitor = SimpleNamespace()
 
     def on_proxy_link(self, *, is_connected: bool) -> None:
         pass

@@ -30,7 +30,7 @@ FOUND_BY = {
     "D1 for acks": (3, range(1)),
     "epoch without id": (3, range(3, 40)),
     "A4 truncate always": (3, range(1)),
-    "P3 best log": (3, range(3, 40)),
+    "P3 best log": (3, range(5, 40)),
     "majority of who seems alive": (3, range(3, 40)),
     "dedupe": (3, range(1)),
     "no broker key": (3, range(1)),
@@ -38,6 +38,7 @@ FOUND_BY = {
     "inherited decisions are applied first": (3, range(15, 54)),
     "hidden is not published": (3, range(8, 28)),
     **dict.fromkeys(OF_NAMES, (3, range(40))),
+    "only the owner uses a name": (3, range(2, 40)),
     "protecting a name is a decision": (3, range(6, 46)),
     "private messages stay with their owner": (3, range(2, 40)),
     "an admitted device gets no earlier messages": (3, range(6, 40)),
@@ -51,10 +52,10 @@ FOUND_BY = {
     "liars left out of the average": (3, range(2, 12)),
     "adjustments to each server": (3, range(3)),
     "wall clock followed": (3, range(3)),
-    "a retry keeps its id at another entrance": (3, range(40)),
+    "a retry keeps its id at another entrance": (3, range(11, 40)),
     "R1 no copy of what is on its way": (3, range(55, 56)),
     "R3 messages fit the link": (3, range(49, 50)),
-    "M1 a new server asks again": (3, range(3)),
+    "M1 a new server asks again": (3, range(11, 40)),
 }
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""
 

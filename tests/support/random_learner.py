@@ -250,7 +250,7 @@ class RandomLearner:
                 return True
             if screen["surprise"]:
                 failures.append(screen["number"])
-            # Exempt by operations.md: "When it returns after a failure, it takes over once it has been up to date"
+            # Exempt by operations.md: "the highest rank takes over once it has had no trouble for 10 s"
             if failures.count(screen["number"]) == TRIES_MAX:
                 break
             is_beyond = screen["number"] == len(lesson_of(screen).cards) and "summary" not in screen["looks"]

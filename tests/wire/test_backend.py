@@ -11,6 +11,7 @@ from coreto.wire.broker_messages import (
     AnswerItem,
     Answers,
     AnyBackendMessage,
+    Echo,
     OtherCluster,
     Ready,
     RegisterSession,
@@ -42,6 +43,7 @@ EXAMPLES = [
     RegisterSession(nonce="b.1"),
     SessionRegistered(nonce="b.1", session_id=2),
     OtherCluster(),
+    Echo(sent_at=1.5),
 ]
 
 

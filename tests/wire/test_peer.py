@@ -28,6 +28,8 @@ from coreto.wire.peer import (
     JoinRedirect,
     JoinRefused,
     Leave,
+    Ping,
+    Pong,
     Prepare,
     PreVote,
     PreVoteReply,
@@ -39,11 +41,13 @@ from coreto.wire.peer import (
     SnapshotRequest,
     SnapshotSent,
     StaleEpoch,
+    StillFollowing,
     TimeoutNow,
     read_peer,
     write_peer,
 )
 from coreto.wire.services import Incoming, Login, Shape, Users
+from coreto.wire.vitals import Handicap, Vitals
 
 WRITE = Incoming(Shape(), "login", Login("ana"), id="x")
 READ = Incoming(Shape("json", "int"), "users", Users(), 4, level="linear", min_index=9)
@@ -74,6 +78,21 @@ EXAMPLES = [
     StaleEpoch(promised=EPOCH),
     HandoverRequest(epoch=EPOCH, last=AT),
     TimeoutNow(epoch=EPOCH),
+    StillFollowing(epoch=EPOCH),
+    Ping(
+        sent_at=1.5,
+        has_doubt=True,
+        vitals=Vitals(
+            rank=3,
+            reaches_majority=True,
+            reaches_proxy=True,
+            own_seconds=0.6,
+            write_seconds=0.6,
+            slowest_part="disk",
+            handicap=Handicap("disk", 0.6, 0.01),
+        ),
+    ),
+    Pong(sent_at=1.5),
     Fetch(epoch=EPOCH, after=4, upto=12),
     Entries(epoch=EPOCH, prev=AT, batches=BATCHES),
     Append(epoch=EPOCH, prev=AT, batches=BATCHES, commit=4, published=3, seq=6),

@@ -34,7 +34,7 @@ def formats() -> dict[str, int]:
         "server.db": 11,
         "reference.db": 1,
         "backup": 1,
-        "journal": 5,
+        "journal": 6,
         "scenario": 1,
         "lesson": 4,
         "progress.json": 1,

@@ -130,7 +130,7 @@ def _delete(session: ChatSession, channel: str) -> Done:
 
 
 def _has_older_forms(session: ChatSession) -> bool:
-    """Whether the cluster runs with `--older-forms`. It may then serve prompts of the early release 048bf916, which
+    """Whether the cluster runs with `--older-forms`. It may then serve prompts of an early release 0.1.0, which
     learn of a channel's new topic or name only through a chat message."""
     return session.chat.status().get("older_forms") is True
 
