@@ -20,8 +20,8 @@ COPY = ROOT / ".cache" / "compiled"
 """The folder for PYTHONPATH."""
 COMPILED = ("core", "wire", "simulator")
 """The compiled packages: those in which a run of the simulator spends its time."""
-SKIPPED = ("__init__", "script", "removed_rules")
-"""Prefixes of modules that no seed uses."""
+SKIPPED = ("__init__", "script", "removed_rules", "chat_model")
+"""Prefixes of modules that no seed uses, or whose class has an interpreted subclass."""
 PLAIN = "_plain"
 """Suffix of the interpreted half of a module."""
 COMPILABLE_BASES = {"ABC", "Checkers", "Cluster", "Generic", "Protocol", "VirtualRole"}
