@@ -21,6 +21,8 @@ class Progress:
         """The index of the next entry to send."""
         self.match_index = 0
         """The peer has our log on disk up to this index."""
+        self.retried_from = 0
+        """The index to which the latest rejection has sent us back, or 0 if the peer has accepted an APPEND since."""
         self.acked_seq = 0
         """The `seq` of the newest APPEND that the peer has replied to, or 0 before its first reply."""
         self.in_flight: deque[int] = deque()

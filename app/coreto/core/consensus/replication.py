@@ -159,6 +159,7 @@ class CoordinatorState:
         # A peer sends this field only while it cannot reach the proxy. Otherwise it is `UNSET`, and not False.
         progress.lacks_proxy = reply.lacks_proxy is True
         progress.measures = reply.measures
+        progress.retried_from = 0
         match_index = min(reply.match, self._log.last.index)
         if match_index > progress.match_index:
             progress.match_index = match_index
@@ -182,9 +183,10 @@ class CoordinatorState:
         # The link may have changed, so begin with small messages again.
         progress.message_size.restart()
         progress.in_flight.clear()
-        # `hint` is the last index up to which the peer's log might agree with ours.
-        retry_from = min(progress.next_index, reply.hint + 1)
-        progress.next_index = max(retry_from, progress.match_index + 1)
+        # `hint` is the last index up to which the peer's log might agree with ours. Several APPENDs are in flight, and
+        # the rejection of a later one may arrive first. Its higher hint must not undo the search so far.
+        progress.retried_from = min(progress.retried_from or progress.next_index, reply.hint + 1)
+        progress.next_index = max(progress.retried_from, progress.match_index + 1)
 
     def _record_reply(self, reply: AppendAccepted | AppendRejected, progress: Progress, now: float) -> None:
         """Record what both kinds of reply show: the peer still follows us, and the APPENDs up to the reply's `seq` are
