@@ -34,7 +34,7 @@ FOUND_BY = {
     "majority of who seems alive": (3, range(3, 40)),
     "dedupe": (3, range(1)),
     "no broker key": (3, range(1)),
-    "decisions are applied first": (3, range(3)),
+    "decisions are applied first": (3, range(3, 40)),
     "inherited decisions are applied first": (3, range(15, 54)),
     "hidden is not published": (3, range(8, 28)),
     **dict.fromkeys(OF_NAMES, (3, range(40))),

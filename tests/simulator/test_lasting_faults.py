@@ -31,7 +31,7 @@ def watch_messages(run, change=lambda _source, _target, message: message):
     return kinds
 
 
-@pytest.mark.parametrize("seed", marked([2, 3, 4, 7, 8], FURTHER, but=["2", "8"]))
+@pytest.mark.parametrize("seed", marked([2, 3, 4, 7, 8, 55, 68], FURTHER, but=["2", "8"]))
 def test_slow_server_loses_the_role_until_it_is_cured(seed):
     run = LastingFaults(seed, 5 if seed % 2 else 3, SOON)
     run.check_slow_server(lasting_seconds=35)

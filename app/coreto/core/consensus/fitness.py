@@ -40,7 +40,7 @@ TO_STAY_BEHIND = Margin(extra_seconds=0.1, factor=2.0)
 """The margin for a handicapped voter is narrower, so that a speed at the limit does not move the role to and fro."""
 LASTING_SECONDS = 5.0
 """The score at which a suspicion becomes a handicap."""
-ROUND_SECONDS_MAX = 1.0
+ROUND_SECONDS_MAX = 2.0
 """One round counts for at most this long, so that a single long stop is not a lasting fault."""
 FINDINGS_KEPT = 9
 """The most frequent cause in this many bad rounds is reported. A stop during a sync looks like a slow disk, once."""
