@@ -34,7 +34,7 @@ FOUND_BY = {
     "majority of who seems alive": (3, range(3, 40)),
     "dedupe": (3, range(1)),
     "no broker key": (3, range(1)),
-    "decisions are applied first": (3, range(3, 40)),
+    "decisions are applied first": (3, range(8, 40)),
     "inherited decisions are applied first": (3, range(15, 54)),
     "hidden is not published": (3, range(8, 28)),
     **dict.fromkeys(OF_NAMES, (3, range(40))),
@@ -55,7 +55,7 @@ FOUND_BY = {
     "a retry keeps its id at another entrance": (3, range(11, 40)),
     "R1 no copy of what is on its way": (3, range(55, 56)),
     "R3 messages fit the link": (3, range(49, 50)),
-    "M1 a new server asks again": (3, range(11, 40)),
+    "M1 a new server asks again": (3, range(23, 60)),
 }
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""
 
