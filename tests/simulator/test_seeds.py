@@ -39,6 +39,6 @@ def test_random_runs_have_enough_operations_and_every_kind_of_fault(servers):
     kinds = {kind for report in found for kind, count in report.faults.items() if count}
     assert kinds == {
         "crash", "partition", "pause", "disk failure", "broker crash", "reference crash", "change", "move",
-        "members changed", "broken connection", "proxy crash", "table damage",
+        "members changed", "broken connection", "proxy crash", "table damage", "slowdown",
     }  # fmt: skip
     assert sum(report.direct for report in found) > sum(counts) / 20
