@@ -61,6 +61,20 @@ def test_one_message_is_enough_to_move_the_role_for_the_true_cause(part):
     assert (run.coordinator, run.changes, causes(run)) == ("s2", 1, {"s3": part})
 
 
+@pytest.mark.parametrize("part", ["proxy", "processor"])
+def test_no_server_names_a_cause_that_ended_three_seconds_ago(part):
+    run = LastingFaults(0, 3)
+    run.cluster.without_proxy = {"s3"} if part == "proxy" else set()
+    run.cluster.slow_down("s3", "processor", 0.3 if part == "processor" else 0.0)
+    run.wait(9)
+    assert causes(run) == {"s3": part}
+    run.cluster.without_proxy = set()
+    run.cluster.slow_down("s3", "processor", 0.0)
+    run.wait(3)
+    assert [causes(run, witness) for witness in run.cluster.servers] == [{}, {}, {}]
+    assert run.coordinator == "s2"
+
+
 def test_one_slow_sync_before_a_silence_moves_nothing():
     run = LastingFaults(0, 3)
     run.cluster.slow_down("s3", "disk", 0.6)

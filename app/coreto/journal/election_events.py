@@ -117,10 +117,10 @@ class FirstAcknowledged(Event, frozen=True, kw_only=True, tag="first_acknowledge
 
 
 class FitnessChanged(Event, frozen=True, kw_only=True, tag="fitness_changed"):
-    """Reports that a voter cannot serve as the coordinator, or that it can again.
+    """Reports that a voter cannot serve as the coordinator, or that the cause of this has ended.
 
     `handicap`: majority or proxy (it does not reach that); disk, processor or links (that makes it far slower than
-    another voter); or empty (it can serve again).
+    another voter); or empty (no other voter would serve better now).
     """
 
     name: str

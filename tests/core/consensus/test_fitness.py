@@ -97,6 +97,13 @@ def test_cured_voter_can_serve_after_five_seconds_and_is_ready_after_the_quiet_t
     assert [rounds.fitness.is_ready(10, now) for now in (69.5, 70)] == [False, True]
 
 
+def test_symptom_outlasts_two_good_rounds_and_returns_with_a_relapse():
+    rounds, slow_disk = Rounds(), Handicap("disk", 0.6, 0.01)
+    assert rounds.fitness.symptom is None
+    steps = ((SLOW, 4.5), (SLOW, 0.5), (QUICK, 1), (QUICK, 0.5), (SLOW, 0.5))
+    assert [rounds.run(*step).symptom for step in steps] == [None, slow_disk, slow_disk, None, slow_disk]
+
+
 def test_relapse_restarts_the_quiet_time():
     rounds = Rounds()
     for own, seconds in ((SLOW, 5), (QUICK, 4), (SLOW, 1), (QUICK, 5)):

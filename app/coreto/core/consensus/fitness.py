@@ -42,6 +42,8 @@ LASTING_SECONDS = 5.0
 """The score at which a suspicion becomes a handicap."""
 ROUND_SECONDS_MAX = 2.0
 """One round counts for at most this long, so that a single long stop is not a lasting fault."""
+SYMPTOM_SECONDS = 1.5
+"""The screens name a handicap for this long after its last bad round, so that one good round makes nothing flicker."""
 FINDINGS_KEPT = 9
 """The most frequent cause in this many bad rounds is reported. A stop during a sync looks like a slow disk, once."""
 
@@ -80,6 +82,8 @@ class Fitness:
 
     def __init__(self) -> None:
         self.handicap: Handicap | None = None
+        self.symptom: Handicap | None = None
+        """The handicap, unless its cause has ended. The screens show this one, because they speak of the present."""
         self._score = 0.0
         self._findings: deque[Handicap] = deque(maxlen=FINDINGS_KEPT)
         self._quiet_since = -inf
@@ -106,6 +110,7 @@ class Fitness:
             self._on_good_round(weight)
         else:
             self._on_bad_round(finding, weight, now)
+        self.symptom = self.handicap if now < self._quiet_since + SYMPTOM_SECONDS else None
 
     def _on_good_round(self, weight: float) -> None:
         self._score = max(self._score - weight, 0.0)

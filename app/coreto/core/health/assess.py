@@ -381,7 +381,7 @@ class _Assessment:
         if self._coordinator is None or self._was_restarted(name):
             return None
         handicap = self._statuses.get(name, self._coordinator).handicaps.get(name)
-        # A handicap outlasts its fault by some seconds. But of the proxy we know the present.
+        # The verdict is a few rounds old, and must not contradict what the same reply says about the proxy.
         is_over = handicap is not None and handicap.cause == "proxy" and not self._lacks_proxy(name)
         return None if is_over else handicap
 

@@ -85,7 +85,7 @@ class FitnessMonitor:
     def handicaps(self, now: float) -> dict[str, Handicap]:
         """Return why voters cannot serve, by name, as far as we know."""
         known = {peer: vitals.handicap for peer, vitals in self._peers.heard(now).items()}
-        known[self._me] = self._election.fitness.handicap
+        known[self._me] = self._election.fitness.symptom
         return {self._log.name_of(voter): handicap for voter, handicap in known.items() if handicap}
 
     # Rounds.
@@ -196,13 +196,13 @@ class FitnessMonitor:
             self._report_verdict()
 
     def _report_verdict(self) -> None:
-        handicap = self._election.fitness.handicap or Handicap(cause="")
+        handicap = self._election.fitness.symptom or Handicap(cause="")
         if handicap.cause != self._reported_cause:
             self._reported_cause = handicap.cause
             self._replica.reports.fitness_changed(handicap)
 
     def _send_pings(self, vitals: Vitals, now: float, *, has_doubt: bool) -> None:
-        handicap = self._election.fitness.handicap
+        handicap = self._election.fitness.symptom
         judged = msgspec.structs.replace(vitals, is_ready=self._replica.is_ready_to_lead, handicap=handicap)
         for voter in self._log.config.voters:
             if voter.replica != self._me:
