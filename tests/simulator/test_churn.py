@@ -91,6 +91,20 @@ def test_server_with_a_damaged_disk_repairs_its_log_and_runs_again(stage, place,
     assert len(stage.logs()) == 1
 
 
+def test_damaged_voter_at_a_new_address_is_repaired_when_the_majority_needs_it():
+    stage = Stage(looks_up_peers=True)
+    stage.client.stopped = True
+    victim, survivor, coordinator = stage.cluster.servers.values()
+    victim.crash()
+    coordinator.crash()
+    stage.run(3.0)
+    victim.disk.damaged[victim.disk.batches[3].first] = True
+    victim.start()
+    stage.run(5.0)
+    assert victim.disk.damaged == {}
+    assert victim.node.replica.is_established or survivor.node.replica.is_established
+
+
 @pytest.mark.nightly("CI replaces every disk in turn")
 def test_server_with_a_new_disk_replaces_its_old_replica(stage):
     """Scenario S11 and M5."""

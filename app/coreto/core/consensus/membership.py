@@ -224,6 +224,9 @@ class Membership:
             # If it has the name of a voter, that voter has lost its disk. `lost_disks` tells the user so.
             namesakes = {voter.replica for voter in self._log.config.voters if voter.name == message.name}
             self._superseded_voters |= namesakes - {self._identity.replica}
+        elif self._addresses.get(message.sender) not in (None, message.address):
+            # A voter that repairs its log (D5) sends no HELLO and is not listed, so only this shows that it has moved.
+            self._connect_sender(message)
 
     def _redirect_to_coordinator(self, message: Join) -> None:
         coordinator = self._replica.coordinator
