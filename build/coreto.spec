@@ -12,8 +12,8 @@ HERE = Path(SPECPATH)
 sys.path.insert(0, str(HERE))
 
 import licences
-from coreto.exercises.imports import STANDARD_MODULES
-from coreto.exercises.worker_process import PACKAGED_NAME
+from coreto.exercises.student_code.imports import STANDARD_MODULES
+from coreto.exercises.workers.worker_process import PACKAGED_NAME
 from coreto.launcher.program.unpacked import MARKER
 
 WORK = Path(os.environ["CORETO_BUILD_WORK"])

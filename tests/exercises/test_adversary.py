@@ -9,14 +9,20 @@ from pathlib import Path
 import pytest
 
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS
-from coreto.exercises.brief_runs import draw_backlog, draw_tears, draw_torn_requests, draw_torn_stores, draw_torn_vote
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.flood import BUSY_ACTIONS, TICK_SECONDS
-from coreto.exercises.long_runs import draw_absence, draw_conversation
-from coreto.exercises.schedule import LinkEffect, Partition
+from coreto.exercises.engine.flood import BUSY_ACTIONS, TICK_SECONDS
+from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.planning.brief_runs import (
+    draw_backlog,
+    draw_tears,
+    draw_torn_requests,
+    draw_torn_stores,
+    draw_torn_vote,
+)
+from coreto.exercises.planning.long_runs import draw_absence, draw_conversation
+from coreto.exercises.planning.schedule import LinkEffect, Partition
 from coreto.exercises.search import Search
-from coreto.exercises.simulation import simulate
-from coreto.exercises.solution import Solution
+from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import Send, StepKind
 from tests.exercises.attempts import BLAMED, source_with
 from tests.exercises.mutants import MUTATED_PROGRAMS, mutants_of, survivors

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from coreto.exercises.imports import STANDARD_MODULES
+from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.trace import FailureError
 from tests.exercises.attempts import BLAMED, source_with
 from tests.support.exercises import first_failure, solution_text

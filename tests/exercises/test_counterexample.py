@@ -13,12 +13,12 @@ import msgpack
 import pytest
 
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.causes import loop_of
-from coreto.exercises.counterexample import ACTIONS_MAX, notes, relevant_steps, tell
-from coreto.exercises.drawing import LANE_WIDTH, MARGIN, draw
-from coreto.exercises.schedule import LinkEffect, LinkFault, Partition, Schedule
-from coreto.exercises.simulation import simulate
-from coreto.exercises.solution import Solution
+from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.explaining.causes import loop_of
+from coreto.exercises.explaining.counterexample import ACTIONS_MAX, notes, relevant_steps, tell
+from coreto.exercises.explaining.drawing import LANE_WIDTH, MARGIN, draw
+from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition, Schedule
+from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import CancelTimer, Report, Send, SetTimer, StepKind, Store
 from coreto.exercises.variables import describe
 from coreto.page.teaching.counterexample_page import counterexample_page

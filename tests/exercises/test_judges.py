@@ -7,7 +7,7 @@ import pytest
 
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.search import Search
-from coreto.exercises.solution import Solution
+from coreto.exercises.student_code.solution import Solution
 from tests.exercises.mistakes import MISTAKES
 from tests.support.exercises import correct_programs, first_failure, solution_text, starter_path
 from tests.support.variants import marked, nightly_unless_repeated, split_seeds

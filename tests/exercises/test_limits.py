@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from coreto.exercises.limits import Limits
 from coreto.exercises.trace import FailureError
-from coreto.exercises.worker_pool import WorkerPool
+from coreto.exercises.workers.limits import Limits
+from coreto.exercises.workers.worker_pool import WorkerPool
 from tests.exercises.attempts import BLAMED, source_with
 from tests.support.exercises import first_failure, solution_text
 from tests.support.program import COMMAND, environment
@@ -116,8 +116,8 @@ def test_time_in_the_debugger_does_not_count(tmp_path):
     program = """
 import sys
 from pathlib import Path
-from coreto.exercises.limits import Limits
-from coreto.exercises.worker_pool import WorkerPool
+from coreto.exercises.workers.limits import Limits
+from coreto.exercises.workers.worker_pool import WorkerPool
 with WorkerPool(Path("mine.py"), sys.argv[1], limits=Limits(handler_seconds=0.3)) as pool:
     print(pool.debug(pool.exercise.draw_schedule(1, 0), sys.stdout).failure.sentence)
 """

@@ -8,7 +8,7 @@ import pytest
 
 from coreto import Node
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.imports import STANDARD_MODULES
+from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.texts import LANGUAGES
 from tests.support.exercises import ROOT, SOLUTIONS, solution_text, starter_path
 from tests.support.shipped_lessons import shipped_lessons

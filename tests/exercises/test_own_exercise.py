@@ -9,18 +9,18 @@ import pytest
 
 from coreto.cli.teaching.own_exercise import OwnExercise
 from coreto.exercises.catalogue import FAULT_NAMES
-from coreto.exercises.counterexample import tell, tell_story
-from coreto.exercises.exercise_file import EXERCISE_MISTAKE, FORMS, ExerciseFile
-from coreto.exercises.limits import Limits
-from coreto.exercises.loader import load_exercise
-from coreto.exercises.observed_run import ObservedEvent, ObservedRun
-from coreto.exercises.schedule import LinkFault, Partition, Request, Schedule
+from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.explaining.counterexample import tell, tell_story
+from coreto.exercises.explaining.story import story_of
+from coreto.exercises.planning.schedule import LinkFault, Partition, Request, Schedule
 from coreto.exercises.search import Search
-from coreto.exercises.simulation import simulate
-from coreto.exercises.solution import Solution
-from coreto.exercises.story import story_of
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, FORMS, ExerciseFile
+from coreto.exercises.tasks.loader import load_exercise
+from coreto.exercises.tasks.observed_run import ObservedEvent, ObservedRun
 from coreto.exercises.trace import FAULT_KINDS, FailureError
-from coreto.exercises.worker_pool import WorkerPool
+from coreto.exercises.workers.limits import Limits
+from coreto.exercises.workers.worker_pool import WorkerPool
 from coreto.texts import LANGUAGES
 from tests.support.exercises import ROOT, edited
 from tests.support.program import run

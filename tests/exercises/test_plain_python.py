@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from coreto.exercises.chance import LazyRandom, private_random
+from coreto.exercises.student_code.chance import LazyRandom, private_random
 from tests.support.repetitions import repetitions
 
 pytestmark = pytest.mark.processes
@@ -90,7 +90,7 @@ import io, json, re, sys, traceback
 from contextlib import redirect_stdout
 from pathlib import Path
 from coreto.exercises.search import Search
-from coreto.exercises.solution import Solution
+from coreto.exercises.student_code.solution import Solution
 
 def plain(source):
     reports, output, module = [], io.StringIO(), {"__name__": "__main__"}

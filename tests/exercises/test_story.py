@@ -5,10 +5,10 @@ from functools import cache
 
 import pytest
 
-from coreto.exercises.abridging import abridged
-from coreto.exercises.counterexample import ToldStep, tell, tell_story
-from coreto.exercises.drawing import draw, draw_story
-from coreto.exercises.story import story_of
+from coreto.exercises.explaining.abridging import abridged
+from coreto.exercises.explaining.counterexample import ToldStep, tell, tell_story
+from coreto.exercises.explaining.drawing import draw, draw_story
+from coreto.exercises.explaining.story import story_of
 from tests.support.exercises import first_failure, solution_text
 
 BUGS = {

@@ -15,7 +15,7 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 
 import clean_root
-from coreto.exercises.imports import STANDARD_MODULES
+from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.launcher.program.unpacked import PREFIX
 from coreto.page.web.bundle import bundle
 from coreto.simulator.puzzles.reading import puzzles

@@ -5,10 +5,10 @@ from pathlib import Path
 
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS
 from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.search import Search
 from coreto.exercises.shrinking import FailedRun
-from coreto.exercises.simulation import simulate
-from coreto.exercises.solution import Solution
+from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import FailureError
 
 ROOT = Path(__file__).parents[2]

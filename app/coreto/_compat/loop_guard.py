@@ -1,4 +1,4 @@
-"""`exercises.loop_guard` of 0.6.0, which counts the turns of loops. Coreto itself uses `exercises.limits`."""
+"""`exercises.loop_guard` of 0.6.0, which counts the turns of loops. Coreto itself uses `workers.limits`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The entry point of a child process that runs a learner's code (`worker`). Users start `coreto simulate FILE`."""
 
-from coreto.exercises.worker import main
+from coreto.exercises.workers.worker import main
 
 if __name__ == "__main__":
     main()

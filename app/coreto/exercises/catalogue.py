@@ -18,7 +18,12 @@ from dataclasses import replace
 from random import Random
 from typing import NamedTuple
 
-from coreto.exercises.brief_runs import (
+from coreto.exercises.judges.berkeley import BerkeleyJudge
+from coreto.exercises.judges.chat import ChatJudge
+from coreto.exercises.judges.elections import BullyJudge, MajorityJudge
+from coreto.exercises.judges.judge import Judge
+from coreto.exercises.judges.lamport import LamportJudge
+from coreto.exercises.planning.brief_runs import (
     BriefRunSource,
     draw_backlog,
     draw_overtaking,
@@ -29,13 +34,8 @@ from coreto.exercises.brief_runs import (
     draw_torn_stores,
     draw_torn_vote,
 )
-from coreto.exercises.judges.berkeley import BerkeleyJudge
-from coreto.exercises.judges.chat import ChatJudge
-from coreto.exercises.judges.elections import BullyJudge, MajorityJudge
-from coreto.exercises.judges.judge import Judge
-from coreto.exercises.judges.lamport import LamportJudge
-from coreto.exercises.long_runs import draw_absence, draw_conversation
-from coreto.exercises.schedule import (
+from coreto.exercises.planning.long_runs import draw_absence, draw_conversation
+from coreto.exercises.planning.schedule import (
     AIMED_NODE_COUNTS,
     NODE_COUNTS,
     FaultSource,
@@ -50,7 +50,7 @@ from coreto.exercises.schedule import (
     power_cuts,
     restarts,
 )
-from coreto.exercises.strikes import (
+from coreto.exercises.planning.strikes import (
     DELAY_HARMS,
     DUPLICATE_HARMS,
     LOSS_HARMS,

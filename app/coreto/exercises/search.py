@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterable
 from itertools import zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
-from coreto.exercises.exercise_file import EXERCISE_MISTAKE, ExerciseFile
-from coreto.exercises.goal import LONG_HOLD_SEED
+from coreto.exercises.engine.goal import LONG_HOLD_SEED
+from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.loader import load_exercise
-from coreto.exercises.schedule import Schedule
+from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.shrinking import FailedRun, has_searched_enough, length_of, shrink
-from coreto.exercises.simulation import simulate
-from coreto.exercises.solution import Solution
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
+from coreto.exercises.tasks.loader import load_exercise
 from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send
 from coreto.texts import _
 from coreto.texts.user_text import excerpt

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from coreto.exercises.causes import SHORT_STEPS, relevant_steps
+from coreto.exercises.explaining.causes import SHORT_STEPS, relevant_steps
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.schedule import NODE_COUNTS, Crash, Fault, LinkFault, Schedule
-from coreto.exercises.strikes import Strike, Victims
+from coreto.exercises.planning.schedule import NODE_COUNTS, Crash, Fault, LinkFault, Schedule
+from coreto.exercises.planning.strikes import Strike, Victims
 from coreto.exercises.trace import FLOOD, TOO_MANY_REPORTS, Failure, Run
 
 EXTRA_SEEDS, FAILURES_MAX = 30, 6

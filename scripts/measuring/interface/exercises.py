@@ -15,8 +15,8 @@ from itertools import cycle, islice
 from pathlib import Path
 
 from coreto.exercises.catalogue import EXERCISES
-from coreto.exercises.causes import WHOLE_STEPS_MAX, relevant_steps
-from coreto.exercises.simulation import collect_garbage_less_often
+from coreto.exercises.engine.simulation import collect_garbage_less_often
+from coreto.exercises.explaining.causes import WHOLE_STEPS_MAX, relevant_steps
 from tests.exercises.mistakes import MISTAKES
 from tests.exercises.mutants import MUTATED_PROGRAMS, mutants_of, survivors
 from tests.exercises.planted_bugs import PLANTED_BUGS

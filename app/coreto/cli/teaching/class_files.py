@@ -16,9 +16,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.cli.statuses import USAGE, CommandError
-from coreto.exercises.class_verdicts import HandIn
-from coreto.exercises.source_clues import may_have_node
-from coreto.exercises.source_files import NOTEBOOK_ENDING, PYTHON_ENDINGS, other_language_sentence, read_source
+from coreto.exercises.student_code.source_clues import may_have_node
+from coreto.exercises.student_code.source_files import (
+    NOTEBOOK_ENDING,
+    PYTHON_ENDINGS,
+    other_language_sentence,
+    read_source,
+)
+from coreto.exercises.workers.class_verdicts import HandIn
 from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, unpack

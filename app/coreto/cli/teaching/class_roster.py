@@ -15,8 +15,8 @@ from typing import NamedTuple
 from coreto.cli.teaching.class_files import ClassFile, Content, in_order
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.our_files import OurFile, OurFiles
-from coreto.exercises.source_clues import imported_names
-from coreto.exercises.source_files import other_language_sentence
+from coreto.exercises.student_code.source_clues import imported_names
+from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.texts import _
 from coreto.tools.check.classes.archives import archive_ending
 from coreto.tools.compose.folders import name_list, natural_sort_key

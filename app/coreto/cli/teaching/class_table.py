@@ -19,11 +19,11 @@ from coreto.cli.teaching.class_roster import Entry, roster
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS, chosen_levels, chosen_seeds
 from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
-from coreto.exercises.class_verdicts import Assignment, FileVerdict, judge_class
-from coreto.exercises.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.our_files import OurFiles
-from coreto.exercises.source_files import other_language_sentence
-from coreto.exercises.worker_pool import WorkerPool, default_jobs
+from coreto.exercises.student_code.source_files import other_language_sentence
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
+from coreto.exercises.workers.class_verdicts import Assignment, FileVerdict, judge_class
+from coreto.exercises.workers.worker_pool import WorkerPool, default_jobs
 from coreto.output.control_characters import visible
 from coreto.output.results import Column, Rows
 from coreto.output.spreadsheet import table_csv

@@ -16,14 +16,14 @@ from coreto.cli.printing import CountingLine, columns, fits_screen, say, show_da
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
 from coreto.cli.teaching.own_exercise import OwnExercise, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise
-from coreto.exercises.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
-from coreto.exercises.drawing import draw, draw_story
-from coreto.exercises.exercise_file import EXERCISE_MISTAKE
+from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
+from coreto.exercises.explaining.drawing import draw, draw_story
+from coreto.exercises.explaining.story import story_of
 from coreto.exercises.shrinking import FailedRun
-from coreto.exercises.source_files import read_source
-from coreto.exercises.story import story_of
+from coreto.exercises.student_code.source_files import read_source
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.trace import Failure, FailureError
-from coreto.exercises.worker_pool import WorkerPool, default_jobs
+from coreto.exercises.workers.worker_pool import WorkerPool, default_jobs
 from coreto.output.line_wrapping import wrap_text
 from coreto.page.teaching.progress import EXERCISE, FOLDER, ProgressFile
 from coreto.texts import _, language

@@ -21,8 +21,8 @@ from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.teaching.exercises import offer_exercises, show_own_exercise, solved_exercises, write_starter
 from coreto.cli.teaching.own_exercise import open_exercise, read_exercise_file
 from coreto.client.errors import ClientError
-from coreto.exercises.source_clues import may_have_node
-from coreto.exercises.source_files import PYTHON_ENDINGS
+from coreto.exercises.student_code.source_clues import may_have_node
+from coreto.exercises.student_code.source_files import PYTHON_ENDINGS
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.data.folder import DataFolder
 from coreto.output.results import ALL_WORDS

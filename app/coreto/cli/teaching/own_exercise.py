@@ -13,10 +13,10 @@ from typing import NamedTuple
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise, name_in, unknown_exercise_sentence
-from coreto.exercises.exercise_file import ExerciseFile
-from coreto.exercises.source_files import read_source
+from coreto.exercises.student_code.source_files import read_source
+from coreto.exercises.tasks.exercise_file import ExerciseFile
 from coreto.exercises.trace import FailureError
-from coreto.exercises.worker_pool import WorkerPool
+from coreto.exercises.workers.worker_pool import WorkerPool
 from coreto.texts import N_, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 

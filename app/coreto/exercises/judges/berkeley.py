@@ -6,7 +6,7 @@ from random import Random
 from typing import NamedTuple
 
 from coreto.exercises.judges.judge import Judge, too_late, violation
-from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.planning.schedule import Request, Schedule
 from coreto.exercises.trace import Failure, Poll, Report, Step
 from coreto.texts import _
 

@@ -10,7 +10,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from coreto.exercises.judges.judge import Judge, too_late, violation
-from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.planning.schedule import Request, Schedule
 from coreto.exercises.trace import Failure, Report, Step
 from coreto.exercises.variables import describe
 from coreto.texts import _

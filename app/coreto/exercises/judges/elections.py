@@ -15,7 +15,7 @@ from random import Random
 from typing import NamedTuple
 
 from coreto.exercises.judges.judge import Judge, too_late, violation
-from coreto.exercises.schedule import Partition, Schedule
+from coreto.exercises.planning.schedule import Partition, Schedule
 from coreto.exercises.trace import Failure, Report, Step
 from coreto.texts import _
 

@@ -11,12 +11,12 @@ from typing import ClassVar
 
 import msgpack
 
-from coreto.exercises.exercise_file import SENTENCE_CHARACTERS_MAX, ExerciseFile
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.node_driver import unpack
-from coreto.exercises.observed_run import CheckFailed, ObservedEvent, ObservedRun
-from coreto.exercises.schedule import Request, Schedule
-from coreto.exercises.shared_state import Snapshot
+from coreto.exercises.planning.schedule import Request, Schedule
+from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.student_code.shared_state import Snapshot
+from coreto.exercises.tasks.exercise_file import SENTENCE_CHARACTERS_MAX, ExerciseFile
+from coreto.exercises.tasks.observed_run import CheckFailed, ObservedEvent, ObservedRun
 from coreto.exercises.trace import TOO_MANY_REPORTS, Failure, FailureError, Report, Step, StepKind
 from coreto.exercises.variables import describe
 from coreto.texts import _

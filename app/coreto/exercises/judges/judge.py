@@ -17,7 +17,7 @@ import math
 from random import Random
 from typing import Any, ClassVar, NoReturn
 
-from coreto.exercises.schedule import Request, Schedule
+from coreto.exercises.planning.schedule import Request, Schedule
 from coreto.exercises.trace import Failure, FailureError, Misuse, Report, Step, StepKind
 from coreto.exercises.variables import describe
 from coreto.texts import _

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from coreto.exercises.counterexample import ToldStep
+from coreto.exercises.explaining.counterexample import ToldStep
 from coreto.page.hosting.journal_page import as_script_data, standalone_head
 from coreto.page.web.bundle import bundle
 from coreto.texts import language

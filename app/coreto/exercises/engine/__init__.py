@@ -1,0 +1,5 @@
+"""Runs the student's nodes through one schedule, in virtual time.
+
+Start with `simulation`. `network` carries the messages, and `adversary` injects strikes at the moments that `cues`
+detects. `goal` and `flood` decide when a run ends.
+"""

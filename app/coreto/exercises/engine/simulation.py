@@ -1,0 +1,346 @@
+"""Runs the learner's nodes through one schedule, in virtual time.
+
+A run checks two kinds of properties. *Safety*: the judge sees each report, and ends the run if one is wrong.
+*Liveness*: `goal` ends the run once the faults are over, and the nodes have reached the goal and kept it.
+
+Virtual time advances in *ticks* of a quarter of a second; after each, the goal and the amount of traffic are checked.
+The *schedule* is the plan of one run: its nodes, its seed, and its faults and requests. "Her code" is the learner's.
+If the schedule has `strikes`, an `Adversary` injects faults in reaction to what the nodes do.
+"""
+
+from __future__ import annotations
+
+import gc
+import math
+from functools import partial
+from typing import Any, NamedTuple
+
+from coreto.exercises.engine.adversary import Adversary
+from coreto.exercises.engine.flood import TICK_SECONDS, FloodGuard, with_evidence
+from coreto.exercises.engine.goal import GoalWatch
+from coreto.exercises.engine.network import Network
+from coreto.exercises.judges.judge import Judge
+from coreto.exercises.planning.schedule import TRIGGER_SECONDS, Crash, Request, Schedule, Trigger
+from coreto.exercises.student_code.node_driver import NodeDriver, unpack
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.trace import (
+    FLOOD,
+    CancelTimer,
+    FailureError,
+    NodeState,
+    Report,
+    Run,
+    Send,
+    SetTimer,
+    Step,
+    StepKind,
+    Store,
+)
+from coreto.exercises.variables import describe
+from coreto.simulator.virtual_time import Scheduler
+
+CRASH_POINTS_MAX = 20
+"""Of one handler's stores, only so many are candidates for a crash."""
+_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
+
+
+def collect_garbage_less_often() -> None:
+    """Save a tenth of the time of a process that only simulates.
+
+    A run keeps all its steps until it ends, so frequent collections would find little to free.
+    """
+    gc.freeze()
+    gc.set_threshold(20_000)
+
+
+def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False) -> Run:
+    """Run the judge's schedule. An inspected run also records the node's variables after each step."""
+    simulation = _Simulation(solution, judge, is_inspected)
+    failure = None
+    try:
+        simulation.run()
+    except FailureError as error:
+        failure = error.failure
+        if failure.rule == FLOOD:
+            failure = with_evidence(failure, simulation.steps, solution.handler_lines())
+    solution.check_nothing_is_shared()
+    return Run(simulation.steps, failure, simulation.scheduler.now)
+
+
+class _Simulation:
+    """Connects the nodes' computers, the network, the clients, the adversary and the judge."""
+
+    def __init__(self, solution: Solution, judge: Judge, is_inspected: bool) -> None:
+        self.solution = solution
+        self.schedule: Schedule = judge.schedule
+        self.scheduler = Scheduler(self.schedule.seed)
+        self.scheduler.now = 0.0
+        self.steps: list[Step] = []
+        self.judge = judge
+        self.network = Network(self.schedule, self.scheduler, self._deliver)
+        self.flood_guard = FloodGuard(expects_flood=self.schedule.expects_flood)
+        self.longest_timer = 0.0
+        """The longest timer that any node has set so far, in seconds."""
+        self.adversary = Adversary(self) if self.schedule.strikes else None
+        self._is_inspected = is_inspected
+        self._hosts = {node: _Host(self, node) for node in self.schedule.nodes}
+
+    def run(self) -> None:
+        """Return if the run passes; raise `FailureError` if it fails."""
+        self._plan()
+        goal_watch = GoalWatch(self.judge)
+        while True:
+            self._tick()
+            # A flood is traffic that gets out of hand. A tick is calm if it began after the last fault had ended.
+            self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= self.judge.faults_end)
+            is_growing = self.flood_guard.is_growing()
+            # While the traffic grows, go on even if the goal holds: it may turn out to be a flood.
+            if goal_watch.has_held(self.scheduler.now, self.longest_timer) and not is_growing:
+                return
+
+    def record(self, step: Step) -> None:
+        self.steps.append(step)
+        # Node 0 stands for the network, which has no state to record.
+        if self._is_inspected and step.node:
+            step.state = self._hosts[step.node].state()
+            self.solution.check_nothing_is_shared()
+
+    # What the adversary can do
+
+    def crash(self, node: int) -> None:
+        self._hosts[node].crash()
+
+    def restart(self, node: int) -> None:
+        self._hosts[node].start(StepKind.RESTART)
+
+    def interrupt(self, node: int) -> None:
+        self._hosts[node].undo_late_store()
+
+    def tear(self, node: int, rotation: int) -> None:
+        self._hosts[node].undo_further_store(rotation)
+
+    def post(self, request: Request) -> None:
+        self.judge.requests.append(request)
+        self._hosts[request.node].receive_request(request.content)
+
+    def _plan(self) -> None:
+        """Schedule everything that has a fixed time. At equal times, what is added first happens first."""
+        for fault in self.schedule.faults:
+            if not isinstance(fault, Crash):
+                self.scheduler.at(fault.time, partial(self._begin, Step(fault.time, StepKind.NETWORK, 0, fault)))
+        for host in self._hosts.values():
+            self.scheduler.at(0.0, partial(host.start, StepKind.START))
+        for crash in self.schedule.faults:
+            if isinstance(crash, Crash):
+                self.scheduler.at(crash.time, partial(self._hosts[crash.node].plan_crash, crash))
+        for request in self.schedule.requests:
+            self.scheduler.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
+
+    def _begin(self, fault_step: Step) -> None:
+        if self.network.add(fault_step):
+            self.record(fault_step)
+
+    def _tick(self) -> None:
+        self.scheduler.run_until(self.scheduler.now + TICK_SECONDS)
+        self.network.forget_past_faults()
+        if self.adversary is not None:
+            self.adversary.tick()
+        for request in self.judge.periodic_requests(self.scheduler.now):
+            self._hosts[request.node].receive_request(request.content)
+
+    def _deliver(self, cause: Step, send: Send) -> None:
+        self._hosts[send.receiver].receive_message(cause, send)
+
+
+class _CrashPoint(NamedTuple):
+    """A store before which a crash can cut its handler off, and the node's computer at that moment."""
+
+    store: Store
+    action_count: int
+    """How many actions the handler had made before the store."""
+    disk: dict[str, bytes]
+    timers: dict[str, SetTimer]
+
+
+class _Host:
+    """The computer of one node: its disk, its timers and its crashes. `NodeDriver` calls her code.
+
+    Messages leave, and timers start, when the handler has returned. So a fault can depend on what the handler did.
+
+    A crash inside a handler is simulated afterwards. The handler runs to its end, and `store` notes a `_CrashPoint`
+    wherever a crash would be dangerous. `_go_back_to` then restores the disk and the timers of such a point, and drops
+    the later actions. Her variables need no undoing, because the crash erases them.
+    """
+
+    def __init__(self, simulation: _Simulation, node_id: int) -> None:
+        self._simulation = simulation
+        self._scheduler = simulation.scheduler
+        self._flood_guard = simulation.flood_guard
+        self._id = node_id
+        self._clock_at_start = simulation.schedule.clock_at_start(node_id)
+        self._driver = NodeDriver(simulation.solution, self, simulation.schedule, node_id)
+        self._disk: dict[str, bytes] = {}
+        self._timers: dict[str, SetTimer] = {}
+        self._step = Step(0.0, StepKind.START, node_id)
+        """The running step, or else the last one."""
+        self._has_sent_or_reported = False
+        self._has_stored = False
+        """What the running step has done so far."""
+        self._late_store: _CrashPoint | None = None
+        """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
+        self._further_stores: list[_CrashPoint] = []
+        """The step's stores except the first. After a crash there, the disk has only a part of the handler's writes."""
+        self._prevented_store: Store | None = None
+        """The store before which the step was cut off. The crash that follows names it."""
+        self._last_result: dict[str, Any] | None = None
+        """What the node reported last. A report counts as new if it differs from this."""
+        self._planned_crash: Crash | None = None
+        """A crash whose time has come, but which still waits for its `Trigger`: a send, or a new report. It is dropped
+        after `TRIGGER_SECONDS`."""
+
+    # What happens to the node
+
+    def start(self, kind: StepKind) -> None:
+        self._handle(Step(self._scheduler.now, kind, self._id))
+
+    def receive_message(self, cause: Step, send: Send) -> None:
+        if self._driver.is_up:
+            self._handle(Step(self._scheduler.now, _MESSAGE, self._id, send, cause))
+
+    def receive_request(self, request: dict[str, Any]) -> None:
+        if self._driver.is_up:
+            self._handle(Step(self._scheduler.now, StepKind.REQUEST, self._id, request))
+
+    def plan_crash(self, crash: Crash) -> None:
+        if not self._driver.is_up:
+            return
+        self._planned_crash = crash
+        if crash.trigger is Trigger.AT_ONCE:
+            self.crash(crash.downtime)
+
+    def crash(self, downtime: float = math.inf) -> None:
+        step = Step(self._scheduler.now, StepKind.CRASH, self._id, self._prevented_store)
+        self._driver.crash()
+        self._timers.clear()
+        self._planned_crash = None
+        self._prevented_store = None
+        self._simulation.record(step)
+        self._simulation.judge.observe(step)
+        if math.isfinite(downtime):
+            self._scheduler.after(downtime, partial(self.start, StepKind.RESTART))
+
+    def undo_late_store(self) -> None:
+        """Cut the running step off before its late store, if it has one. A crash must follow."""
+        if self._late_store is not None:
+            self._go_back_to(self._late_store)
+
+    def undo_further_store(self, rotation: int) -> None:
+        """Cut the running step off between two stores, if it has several. A crash must follow."""
+        if self._further_stores:
+            self._go_back_to(self._further_stores[rotation % len(self._further_stores)])
+
+    def _go_back_to(self, point: _CrashPoint) -> None:
+        self._prevented_store, action_count, self._disk, self._timers = point
+        del self._step.actions[action_count:]
+
+    def state(self) -> NodeState:
+        disk = {name: describe(unpack(packed)) for name, packed in self._disk.items()}
+        return NodeState(self._driver.is_up, self._driver.variables(), disk, sorted(self._timers))
+
+    # The actions of `Node`
+
+    def send(self, send: Send) -> None:
+        self._flood_guard.count(send.line, causes_step=True)
+        self._step.actions.append(send)
+        self._has_sent_or_reported = True
+
+    def set_timer(self, timer: SetTimer) -> None:
+        self._flood_guard.count(timer.line, causes_step=timer.name not in self._timers)
+        self._step.actions.append(timer)
+        self._timers[timer.name] = timer
+
+    def cancel_timer(self, line: int, name: str) -> None:
+        was_running = self._timers.pop(name, None) is not None
+        self._step.actions.append(CancelTimer(line, name, was_running))
+
+    def store(self, store: Store) -> None:
+        self._flood_guard.count(store.line, causes_step=False)
+        if self._has_sent_or_reported or self._has_stored:
+            point = _CrashPoint(store, len(self._step.actions), dict(self._disk), dict(self._timers))
+            if self._has_sent_or_reported and self._late_store is None:
+                self._late_store = point
+            if self._has_stored and len(self._further_stores) < CRASH_POINTS_MAX:
+                self._further_stores.append(point)
+        self._has_stored = True
+        self._step.actions.append(store)
+        self._disk |= store.packed_values
+
+    def load(self, name: str) -> bytes | None:
+        return self._disk.get(name)
+
+    def now(self) -> float:
+        return self._clock_at_start + self._scheduler.now
+
+    def report(self, report: Report) -> None:
+        self._simulation.judge.check_form(report.result)
+        self._flood_guard.count(report.line, causes_step=False)
+        self._step.actions.append(report)
+        self._has_sent_or_reported = True
+
+    # Steps
+
+    def _fire(self, cause: Step, timer: SetTimer) -> None:
+        if self._timers.get(timer.name) is timer:  # else it was cancelled, replaced, or lost in a crash
+            del self._timers[timer.name]
+            self._handle(Step(self._scheduler.now, _TIMER, self._id, timer.name, cause))
+
+    def _handle(self, step: Step) -> None:
+        """Run one handler, perform its actions, let the judge see the step, and then make the crashes that are due."""
+        simulation, adversary = self._simulation, self._simulation.adversary
+        self._step = step
+        if self._has_stored:
+            self._late_store = None
+            self._further_stores = []
+        self._has_sent_or_reported = self._has_stored = False
+        failure = self._driver.handle(step)
+        has_struck = failure is None and adversary is not None and adversary.aim(step)
+        crash = self._planned_crash
+        if crash is not None and step.time > crash.time + TRIGGER_SECONDS:
+            crash = self._planned_crash = None
+        if crash is not None and failure is None:
+            # A waiting crash takes this chance, whatever its trigger: it comes before a late store, if there is one.
+            self.undo_late_store()
+        has_new_report = self._perform_actions(step)
+        simulation.record(step)
+        if failure is not None:
+            raise FailureError(failure)
+        simulation.judge.observe(step)
+        if crash is not None and (self._prevented_store is not None or _is_triggered(crash, step, has_new_report)):
+            self.crash(crash.downtime)
+        if has_struck and adversary is not None:
+            adversary.follow_up()
+
+    def _perform_actions(self, step: Step) -> bool:
+        """Send the step's messages and start its timers. Return whether it has reported something new."""
+        simulation = self._simulation
+        # `was_busy`: a tick has had more than `flood.BUSY_ACTIONS` actions.
+        if self._flood_guard.was_busy and simulation.network.may_duplicate:
+            simulation.network.stop_duplicating()
+        has_new_report = False
+        for action in step.actions:
+            if type(action) is Send:
+                simulation.network.transmit(step, action)
+            elif type(action) is SetTimer:
+                self._scheduler.after(action.seconds, partial(self._fire, step, action))
+                if action.seconds > simulation.longest_timer:
+                    simulation.longest_timer = action.seconds
+            elif type(action) is Report and action.result != self._last_result:
+                self._last_result = action.result
+                has_new_report = True
+        return has_new_report
+
+
+def _is_triggered(crash: Crash, step: Step, has_new_report: bool) -> bool:
+    if crash.trigger is Trigger.AFTER_SEND:
+        return any(type(action) is Send for action in step.actions)
+    return crash.trigger is Trigger.AFTER_REPORT and has_new_report

@@ -1,0 +1,83 @@
+"""Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
+
+`causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
+*story*, the summary that `story` makes of it, with decisive events, this keeps the steps that the story mentions.
+Otherwise it leaves out what only repeats earlier steps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+
+from coreto.exercises.explaining.causes import SHORT_STEPS, WHOLE_STEPS_MAX
+from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.trace import FAULT_KINDS, StepKind
+
+CAUSES_MAX = 2
+"""How many messages are followed backwards from an important step: the one that it receives, and the one that caused
+that message."""
+LAST_STEPS = 12
+"""A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
+
+
+def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[ToldStep]:
+    """Return the steps to draw.
+
+    The judge's evidence, the faults, and the sample of a loop (the steps with `repetitions`) are always kept.
+    """
+    if len(steps) <= SHORT_STEPS:
+        return list(steps)
+    by_number = {step.number: step for step in steps}
+    faults = {kind.value for kind in FAULT_KINDS}
+    kept = {step.number for step in steps if step.is_evidence or step.repetitions or step.kind in faults}
+    if any(event.is_decisive for event in story):
+        kept |= {event.number for event in story if event.number}
+        kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
+    else:
+        others = _without_repeated_rounds(steps, by_number)
+        if len(others) > WHOLE_STEPS_MAX:
+            # Still too long. Keep what explains the end: the messages behind the evidence, the last change of each
+            # variable, and the last steps.
+            last_changes = {(step.node, name): step for step in others for name in step.changes}
+            kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
+            others = [*last_changes.values(), *others[-LAST_STEPS:]]
+        kept |= {step.number for step in others}
+    return [step for step in steps if step.number in kept]
+
+
+def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[int]:
+    """Return the numbers of the steps whose messages led to these steps, up to `CAUSES_MAX` messages back."""
+    found: set[int] = set()
+    for _depth in range(CAUSES_MAX):
+        numbers = [sender.number for number in numbers if (sender := _sender(by_number[number], by_number))]
+        found.update(numbers)
+    return found
+
+
+def _sender(step: ToldStep, by_number: Mapping[int, ToldStep]) -> ToldStep | None:
+    return by_number.get(step.cause or 0) if step.kind == StepKind.MESSAGE.value else None
+
+
+def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, ToldStep]) -> list[ToldStep]:
+    """Leave out each round that passes only lines that earlier rounds have passed in the same way.
+
+    Here a round is a timer or a request, with all the messages that follow from it. Two elections that differ only in
+    their epoch and their winner are identical rounds. After a fault, all rounds count as new again, since
+    the same lines may then do harm.
+    """
+    rounds: dict[int, list[ToldStep]] = {}
+    first_steps: dict[int, int] = {}
+    for step in steps:
+        sender = _sender(step, by_number)
+        first_steps[step.number] = first_steps[sender.number] if sender else step.number
+        rounds.setdefault(first_steps[step.number], []).append(step)
+    kept = set()
+    seen: set[Hashable] = set()
+    for first, *others in rounds.values():
+        paths = {(step.kind, frozenset(step.lines)) for step in (first, *others)}
+        if first.kind in (kind.value for kind in FAULT_KINDS):
+            seen.clear()
+        if not first.lines or not paths <= seen:  # without lines, the run was not traced
+            kept |= {step.number for step in (first, *others)}
+        seen |= paths
+    return [step for step in steps if step.number in kept]

@@ -1,0 +1,277 @@
+"""Chooses the steps of a failed run that its diagram shows to the learner.
+
+A step is one call of a handler, or one fault (`trace.Step`). The choice begins with the *roots*: mainly the steps that
+the judge names as evidence of the failure. It then follows these causes backwards:
+
+    a message    to the step that sent it
+    a timer      to the step that set it, unless the node has made the very same step before, as with a heartbeat
+    any step     to the steps that gave its node the variables, the disk and the running timers that it began with
+    a restart    to the steps that wrote the disk
+
+So steps that bring a node back to where it was, such as a ping and its pong, are left out. They may still matter,
+because they restart timers; the diagram never calls them irrelevant.
+
+The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
+goal in time. Such a run, or one whose traffic keeps growing, often ends in a *loop* that repeats the same steps (see
+`repetition`). The diagram then shows the causes of the loop (the *way in*), and one *round* of it.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Hashable, Iterable, Iterator
+
+from coreto.exercises.explaining.repetition import Loop, find_loop, path_of
+from coreto.exercises.trace import FAULT_KINDS, Report, Run, Step, StepKind
+
+SHORT_STEPS = 12
+"""A diagram of up to this many steps counts as short: it is read at a glance."""
+WHOLE_STEPS_MAX = 40
+"""A counterexample of up to this many steps is shown whole."""
+LAST_STEPS_PER_NODE = 3
+"""How many steps are shown of a node that has failed to do something."""
+
+
+def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
+    """Return the steps of an inspected run that lead to its failure, and all faults.
+
+    With `is_abridged`, a long way into a loop is shortened, so that the reader still finds the round.
+    """
+    assert run.failure is not None
+    roots = [*run.failure.evidence, *last_timer_steps(run), *_interrupted_steps(run)]
+    if loop := loop_of(run):
+        way_in = _way_into(loop, run, roots)
+        if is_abridged:
+            way_in = _abridged(way_in, roots, WHOLE_STEPS_MAX - len(loop.round))
+        return [*way_in, *loop.round]
+    for node_steps in steps_of_stuck_nodes(run):
+        roots += node_steps[-LAST_STEPS_PER_NODE:]
+    steps = _with_causes(run, roots)
+    # While the diagram stays short, add context: the starts that set its timers, the arrivals of its messages, and then
+    # the arrivals of the answers to those.
+    for find_extras in (_timer_setters, _arrivals, _arrivals):
+        if len(steps) < SHORT_STEPS:  # there may be room for more
+            more_roots = roots + find_extras(run, steps)
+            more_steps = _with_causes(run, more_roots)
+            if len(more_steps) <= SHORT_STEPS:
+                roots, steps = more_roots, more_steps
+    return [step for step in run.steps if step in steps]
+
+
+def loop_of(run: Run) -> Loop | None:
+    assert run.failure is not None
+    return find_loop(run, [*run.failure.evidence, *last_timer_steps(run)])
+
+
+def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
+    """Return the steps before the loop that explain it.
+
+    They gave each node its state at the start of the loop, or sent a message that arrives in the round. Such a sender
+    is left out if a step of the round passes the same lines.
+    """
+    assert run.failure is not None
+    steps = run.steps[: loop.start]
+    senders = [step.cause for step in loop.round if step.cause and step.kind is StepKind.MESSAGE]
+    repeated_paths = set(map(path_of, loop.round))
+    earlier_roots = {*roots, *(sender for sender in senders if path_of(sender) not in repeated_paths)}
+    # With `is_late`, `_with_causes` explains the last state of each running node: here, as the loop begins.
+    chosen = _with_causes(
+        Run(steps, run.failure._replace(is_late=True)), [step for step in steps if step in earlier_roots]
+    )
+    return [step for step in steps if step in chosen]
+
+
+def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step]:
+    """Keep the faults and the roots, and fill up to `count_max` with other steps, the latest first.
+
+    The last step of each path through the learner's code (`repetition.path_of`) is preferred to its repetitions.
+    """
+    last_of_each_path = set({path_of(step): step for step in steps}.values())
+    essential = {step for step in steps if step in roots or step.kind in FAULT_KINDS}
+    # The sort is stable, and puts the last steps of paths at the end. So the reversed list has those first, and within
+    # each of the two groups the latest step first.
+    others = sorted((step for step in steps if step not in essential), key=last_of_each_path.__contains__)
+    kept = essential.union(others[::-1][: max(count_max - len(essential), 0)])
+    return [step for step in steps if step in kept]
+
+
+def steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
+    """Return the steps of each stuck node since its last start.
+
+    Nodes count as stuck only if the judge can point at no step, and nothing repeats. They are
+    the nodes that are up and have reported nothing, or else all that are up.
+    """
+    assert run.failure is not None
+    if run.failure.evidence or not run.failure.is_late or loop_of(run):
+        return []
+    lives = _last_lives(run)
+    return [steps for steps in lives if not _has_report(steps)] or lives
+
+
+def idle_lives(run: Run) -> list[list[Step]]:
+    """Return the current life (`_last_lives`) of each node that is stuck, or that has no timer firing in the loop."""
+    assert run.failure is not None
+    loop = loop_of(run) if run.failure.is_late else None
+    if loop is None:
+        return steps_of_stuck_nodes(run)
+    firing_nodes = {step.node for step in run.steps[loop.start :] if step.kind is StepKind.TIMER}
+    return [steps for steps in _last_lives(run) if steps[0].node not in firing_nodes]
+
+
+def last_timer_steps(run: Run) -> list[Step]:
+    """If a goal was missed, return each step that has left its node without a timer for the rest of the run."""
+    assert run.failure is not None
+    found = []
+    for steps in _last_lives(run) if run.failure.is_late else ():
+        with_timers = [index for index, step in enumerate(steps) if step.state and step.state.timers]
+        if with_timers:
+            # The step after the last one that ended with a timer, if there is such a step.
+            found += steps[with_timers[-1] + 1 :][:1]
+    return found
+
+
+def is_first_timer(step: Step) -> bool:
+    """Whether this step is the firing of a timer that its node set at its first start.
+
+    The diagram then needs no row for that start: it adds "set at its start" to the timer's row.
+    """
+    return step.kind is StepKind.TIMER and step.cause is not None and step.cause.kind is StepKind.START
+
+
+def _faults(run: Run) -> list[Step]:
+    return [step for step in run.steps if step.kind in FAULT_KINDS]
+
+
+def _timer_setters(run: Run, steps: set[Step]) -> list[Step]:
+    return [step.cause for step in run.steps if step in steps and is_first_timer(step) and step.cause]
+
+
+def _arrivals(run: Run, steps: set[Step]) -> list[Step]:
+    """Return the receipts of these steps' messages, also those that changed nothing: ignoring one may be the bug."""
+    return [step for step in run.steps if step.kind is StepKind.MESSAGE and step.cause in steps]
+
+
+def _interrupted_steps(run: Run) -> Iterator[Step]:
+    """Yield the steps that a crash has cut off before a store."""
+    last_steps: dict[int, Step] = {}
+    for step in run.steps:
+        # The `subject` of a crash is the store that it has prevented, if any.
+        if step.kind is StepKind.CRASH and step.subject is not None:
+            yield last_steps[step.node]
+        last_steps[step.node] = step
+
+
+def _last_lives(run: Run) -> list[list[Step]]:
+    """Return a list for each node that is up at the end: its current *life*, the steps since it last started."""
+    steps_by_node: dict[int, list[Step]] = {}
+    for step in run.steps:
+        if step.kind is StepKind.CRASH:
+            steps_by_node.pop(step.node, None)
+        elif step.kind is not StepKind.NETWORK:
+            steps_by_node.setdefault(step.node, []).append(step)
+    return [steps_by_node[node] for node in sorted(steps_by_node)]
+
+
+def _has_report(steps: list[Step]) -> bool:
+    return any(isinstance(action, Report) for step in steps for action in step.actions)
+
+
+def _with_causes(run: Run, roots: Iterable[Step]) -> set[Step]:
+    """Return the roots, all their direct and indirect causes, and all faults."""
+    assert run.failure is not None
+    lanes = {node: _Lane(run, node) for node in {step.node for step in run.steps} - {0}}  # node 0 is the network
+    pending = list(roots)
+    if run.failure.is_late:  # the cause is something that did not happen, so the state of every node counts
+        for steps in _last_lives(run):
+            pending += lanes[steps[0].node].choose_end()
+    chosen = set()
+    while pending:
+        step = pending.pop()
+        if step in chosen or not step.node:
+            continue
+        chosen.add(step)
+        pending += lanes[step.node].choose(step)
+        # `cause` is the step that sent the message, or set the timer.
+        if step.cause is None or is_first_timer(step):
+            continue
+        if step in run.failure.evidence or not lanes[step.node].is_routine(step):
+            pending.append(step.cause)
+    return chosen.union(_faults(run))
+
+
+class _Lane:
+    """The steps of one node, and which of them are chosen for the diagram. A *position* is an index into these steps.
+
+    Invariant: the steps that are left out between two chosen ones, taken together, do not change the node's state
+    (before a crash: its disk). So the diagram explains every value that it shows.
+    """
+
+    def __init__(self, run: Run, node: int) -> None:
+        self._steps = [step for step in run.steps if step.node == node]
+        self._positions = {step: position for position, step in enumerate(self._steps)}
+        self._states: list[Hashable] = []
+        """The state after each step. It includes the number of crashes, so states before and after a crash differ."""
+        self._disks = [step.state.disk for step in self._steps if step.state]
+        self._positions_by_state: dict[Hashable, list[int]] = {}
+        self._first_firings: dict[Hashable, Step] = {}
+        """For each `_firing`, the first step that had it."""
+        self._chosen = [0]
+        """The chosen positions, in order. Position 0, the node's first start, is here only so that every other one has
+        a chosen predecessor. It is shown only if it is a root or a cause."""
+        crash_count = 0
+        for position, step in enumerate(self._steps):
+            assert step.state is not None
+            crash_count += step.kind is StepKind.CRASH
+            is_up, variables, disk, timers = step.state
+            state = (crash_count, is_up, frozenset(variables.items()), frozenset(disk.items()), tuple(timers))
+            self._states.append(state)
+            self._positions_by_state.setdefault(state, []).append(position)
+            if step.kind is StepKind.TIMER:
+                self._first_firings.setdefault(self._firing(step), step)
+
+    def is_routine(self, step: Step) -> bool:
+        """Whether this is a timer that has fired before, in the same state and with the same result."""
+        return step.kind is StepKind.TIMER and self._first_firings[self._firing(step)] is not step
+
+    def choose(self, step: Step) -> list[Step]:
+        """Choose this step. Return the further steps that had to be chosen to keep the invariant."""
+        return self._choose(self._positions[step])
+
+    def choose_end(self) -> list[Step]:
+        """Return the steps that are needed for the node's last state."""
+        return self._choose(len(self._steps))
+
+    def _choose(self, position: int) -> list[Step]:
+        place = bisect_left(self._chosen, position)
+        if self._chosen[place : place + 1] == [position]:
+            return []
+        # The new position splits the gap between its chosen neighbours, and each half needs the steps that explain it.
+        needed = self._path(self._chosen[place - 1], position)
+        if place < len(self._chosen):
+            needed += self._path(position, self._chosen[place])
+        for new_position in (position, *needed):
+            insort(self._chosen, new_position)
+        return [self._steps[new_position] for new_position in needed]
+
+    def _path(self, start: int, stop: int) -> list[int]:
+        """Return the positions that lead from the state after `start` to the state before `stop`, without detours.
+
+        It works backwards, and each time takes the earliest step after `start` that reached the needed state. If the
+        states after the positions 0 to 4 are A B A C C, then `_path(0, 5)` is [3].
+        """
+        path: list[int] = []
+        while True:
+            if stop < len(self._steps) and self._steps[stop].kind is StepKind.CRASH:  # only the disk survives it
+                # Skip the steps before the crash that left the disk as it was.
+                while stop - 1 > start and self._disks[stop - 1] == self._disks[stop - 2]:
+                    stop -= 1
+            if self._states[stop - 1] == self._states[start]:
+                return path
+            same_states = self._positions_by_state[self._states[stop - 1]]
+            stop = same_states[bisect_right(same_states, start)]
+            path.append(stop)
+
+    def _firing(self, step: Step) -> Hashable:
+        """Return what makes two firings of a timer equal: its name, and the states before and after."""
+        position = self._positions[step]
+        return step.subject, self._states[position - 1], self._states[position]

@@ -1,0 +1,467 @@
+"""Puts a failed run of an exercise (a *counterexample*) into words. The terminal, the page and `--json` all show these.
+
+`causes` has chosen the steps that lead to the failure. `tell` numbers them, and turns each into a `ToldStep`: its
+sentences, in the learner's language. `notes` returns the sentences below the diagram.
+
+The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
+judge's goal in time. Such a run, or one whose traffic keeps growing (a *flood*), often ends in a *loop* that repeats
+the same steps. Only one *round* of the loop is told (see `repetition`).
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+import msgspec
+
+from coreto.exercises.explaining.causes import (
+    SHORT_STEPS,
+    idle_lives,
+    is_first_timer,
+    last_timer_steps,
+    loop_of,
+    relevant_steps,
+    steps_of_stuck_nodes,
+)
+from coreto.exercises.explaining.repetition import Loop
+from coreto.exercises.explaining.story import Event
+from coreto.exercises.judges.judge import call_text
+from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition
+from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.trace import (
+    FAULT_KINDS,
+    Action,
+    CancelTimer,
+    NodeState,
+    Report,
+    Run,
+    Send,
+    SetTimer,
+    Step,
+    StepKind,
+    Store,
+)
+from coreto.exercises.variables import describe
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+__all__ = [
+    "SHORT_STEPS",
+    "ToldEvent",
+    "ToldNode",
+    "ToldStep",
+    "has_untold_steps",
+    "notes",
+    "relevant_steps",
+    "tell",
+    "tell_story",
+    "timer_sentences",
+]
+
+VALUE_CHARACTERS_MAX = 300
+ACTIONS_MAX = 20
+"""Maximum reports, and maximum other actions, that are listed for one step. Further ones are counted."""
+TIMERS_MAX = 8
+"""Maximum timers that are listed for a node that is stuck."""
+STEPS_MAX = 200
+"""With more steps than this, the ordinary ones in the middle are left out; see `tell`."""
+_STARTING = NodeState(is_up=True, variables={}, disk={}, timers=[])
+"""The state shown for a node whose `on_start` has not run yet. All nodes start at time 0, but one after the other."""
+
+
+class ToldNode(msgspec.Struct, frozen=True):
+    """A node after a step, with each value as text."""
+
+    is_up: bool
+    variables: dict[str, str]
+    disk: dict[str, str]
+    timers: list[str]
+
+
+class ToldStep(msgspec.Struct, frozen=True):
+    """One step of a counterexample, in the learner's language."""
+
+    number: int
+    time: float
+    kind: str
+    node: int
+    """0 for a fault of the network."""
+    sentence: str
+    sender: int | None
+    cause: int | None
+    """The number of the step that sent the message or set the timer, if that step is told."""
+    changes: dict[str, str]
+    """The variables that the step has changed, with their new values."""
+    actions: list[str]
+    lost_receivers: list[int]
+    is_evidence: bool
+    """Whether the failure's sentence or one of the `notes` is about this step."""
+    nodes: list[ToldNode]
+    """The state of every node after this step."""
+    repetitions: int = 0
+    """In the round of a loop: how often this node passes these lines until the run ends. Otherwise 0."""
+    lines: list[int] = []
+    """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
+    path: str = ""
+    """`lines` and `repetitions` as a sentence. Only the steps of a round, and `_steps_with_path`, have it."""
+
+
+class ToldEvent(NamedTuple):
+    """One line of the story of a failure (`story.Event`), with the number that its step has in the diagram."""
+
+    number: int | None
+    """None if the step is no cause of the failure, such as a message that a node has ignored."""
+    place: str
+    sentence: str
+    is_decisive: bool
+    """False for what any correct run does too, such as storing a client's text."""
+
+
+def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
+    """Return the lines of the story that are decisive, or whose step is in the diagram."""
+    numbers = _numbers(run)
+    events = [event for event in story if event.is_decisive or event.step in numbers]
+    return [ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive) for event in events]
+
+
+def has_untold_steps(run: Run) -> bool:
+    """Whether `tell` leaves out anything but the first start of a node."""
+    untold_steps = set(run.steps) - set(relevant_steps(run))
+    return any(step.kind is not StepKind.START for step in untold_steps)
+
+
+def notes(run: Run) -> list[str]:
+    """Return the sentences that go below the diagram: how to read it, and what did not happen."""
+    assert run.failure is not None
+    loop = loop_of(run)
+    if loop and loop.flooding_steps:
+        legend = _("! marks the steps that make up most of the flood.")
+    elif not run.failure.is_late:
+        legend = _("! marks where the bug shows.")
+    elif run.failure.evidence or loop:
+        legend = _("! marks the steps that these sentences are about.")
+    else:
+        legend = _("! marks the last step of each node that may be stuck, and where a node's last timer ended.")
+    if has_untold_steps(run):
+        legend += " " + _(
+            "The diagram follows the causes backwards; steps left out: {count} of {total}.",
+            count=len(run.steps) - len(relevant_steps(run)),
+            total=len(run.steps),
+        )
+    return [
+        legend,
+        *(_loop_sentences(run, loop) if loop else ()),
+        *_variable_sentences(run, loop),
+        *_repetition_sentences(run),
+        *timer_sentences(run),
+        *_interruption_sentences(run),
+    ]
+
+
+def timer_sentences(run: Run) -> Iterator[str]:
+    """Say which nodes have run out of timers, and what each idle node still waits for when the run ends."""
+    numbers = _numbers(run)
+    last_steps = last_timer_steps(run)
+    for step in last_steps:
+        yield _("From step {number} on, node {node} has no running timer.", number=numbers[step], node=step.node)
+    for node_steps in idle_lives(run):
+        last_step = node_steps[-1]
+        assert last_step.state is not None
+        if not last_step.state.timers and not any(step.node == last_step.node for step in last_steps):
+            yield _("At the end, node {node} has no running timer.", node=last_step.node)
+        actions = [action for step in node_steps for action in step.actions]
+        seconds_by_name = {action.name: action.seconds for action in actions if isinstance(action, SetTimer)}
+        for name in last_step.state.timers[:TIMERS_MAX]:
+            yield _(
+                "At the end, node {node} still waits for its timer {name}, which was set to {seconds} s.",
+                node=last_step.node,
+                name=_short(name),
+                seconds=describe(seconds_by_name[name]),
+            )
+
+
+def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
+    """Describe the steps that lead to the failure of an inspected run.
+
+    Beyond `STEPS_MAX`, the middle keeps only the faults, the evidence, the round of a loop, and the steps of `story`.
+    """
+    assert run.failure is not None
+    # The steps that get a "!". The failure's `evidence` is the steps at which the judge points.
+    marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
+    loop = loop_of(run)
+    # Its keys are the steps of the round, and its values become their `repetitions`.
+    counts = loop.counts if loop else {}
+    marked.update(loop.flooding_steps if loop else ())
+    numbers = _numbers(run)
+    essential = {*marked, *counts, *(step for event in story for step in (event.step, event.step.cause))}
+    remarks = _remarks(run, numbers)
+    states = dict.fromkeys(range(1, node_count + 1), _STARTING)
+    steps_with_path = {*counts, *_steps_with_path(run, marked)}
+    told_steps = []
+    for step in run.steps:
+        # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
+        changes = {}
+        if step.state is not None:
+            before = states[step.node].variables
+            changes = {name: _short(text) for name, text in step.state.variables.items() if before.get(name) != text}
+            states[step.node] = step.state
+        if step not in numbers:
+            continue
+        is_in_middle = STEPS_MAX // 2 < numbers[step] <= len(numbers) - STEPS_MAX // 2
+        if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
+            continue
+        told_step = ToldStep(
+            number=numbers[step],
+            time=round(step.time, 3),
+            kind=step.kind.value,
+            node=step.node,
+            sentence=_sentence(step, node_count) + (f" ({remarks[step]})" if step in remarks else ""),
+            sender=step.cause.node if step.cause and step.kind is StepKind.MESSAGE else None,
+            cause=numbers.get(step.cause) if step.cause else None,
+            changes=changes,
+            actions=list(_action_sentences(step)),
+            lost_receivers=sorted(
+                {send.receiver for send in step.actions if isinstance(send, Send) and send.never_arrives}
+            ),
+            is_evidence=step in marked,
+            nodes=[_told_node(state) for state in states.values()],
+            repetitions=counts.get(step, 0),
+            lines=list(step.lines),
+            path=_path_sentence(step, counts.get(step, 0)) if step in steps_with_path else "",
+        )
+        told_steps.append(told_step)
+    return told_steps
+
+
+def _steps_with_path(run: Run, marked: set[Step]) -> set[Step]:
+    """Return the steps whose lines the diagram lists, apart from the round of a loop."""
+    assert run.failure is not None
+    is_teachers_check = bool(run.failure.reports)
+    if is_teachers_check and run.failure.is_late:  # she can name a request, but not the step that left it unanswered
+        return {step for step in run.steps if step.lines}
+    return marked if is_teachers_check or run.failure.is_late else set()
+
+
+def _numbers(run: Run) -> dict[Step, int]:
+    return {step: number for number, step in enumerate(relevant_steps(run), 1)}
+
+
+def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
+    """Return remarks on steps that need knowledge of other steps, such as "the client repeats it"."""
+    assert run.failure is not None
+    remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
+    request_ids = set()
+    for step in run.steps:
+        # A repeated request is the same object. Two requests that are only equal come from different clients.
+        if step.is_client_request:
+            if id(step.subject) in request_ids:
+                remarks[step] = _("the client repeats it")
+            request_ids.add(id(step.subject))
+    remarks |= _remarks_on_duplicates(run)
+    remarks |= _remarks_on_disks(run)
+    if run.failure.is_late:  # any other failure ends the run at once, perhaps before a planned restart
+        last_steps = {step.node: step for step in run.steps}
+        remarks |= {step: _("it stays down") for step in last_steps.values() if step.kind is StepKind.CRASH}
+    return remarks
+
+
+def _remarks_on_duplicates(run: Run) -> Iterator[tuple[Step, str]]:
+    first_arrivals: dict[int, Step] = {}
+    for step in run.steps:
+        if step.kind is StepKind.MESSAGE and step.subject.is_duplicated:
+            # Both arrivals of a duplicated message have the same `Send` object as their `subject`.
+            first_arrival = first_arrivals.setdefault(id(step.subject), step)
+            if first_arrival is not step:
+                yield step, _("a duplicate: it first arrived at {time} s", time=f"{first_arrival.time:.3f}")
+
+
+def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
+    """Say what each restart finds on the disk."""
+    disks: dict[int, dict[str, str]] = {}
+    for step in run.steps:
+        if step.kind is StepKind.CRASH and step.state is not None:
+            disks[step.node] = step.state.disk
+        elif step.kind is StepKind.RESTART:
+            yield step, _assignments(disks[step.node]) or _("its disk is empty")
+
+
+def _path_sentence(step: Step, count: int) -> str:
+    sentence = _("lines passed: {lines}", lines=_short(step.line_ranges) or "—")
+    return _("{lines} (this node's total: {count} times)", lines=sentence, count=count) if count > 1 else sentence
+
+
+def _loop_sentences(run: Run, loop: Loop) -> Iterator[str]:
+    yield _(
+        "From {start} s until the run ends at {end} s, the nodes keep passing the same lines. The round, from step "
+        "{number} on, has an example of each way through your code.",
+        start=f"{run.steps[loop.start].time:.3f}",
+        end=f"{run.end_time:.3f}",
+        number=_numbers(run)[loop.round[0]],
+    )
+    if omitted_count := len(relevant_steps(run, is_abridged=False)) - len(relevant_steps(run)):
+        yield _("The way into the loop is abridged: it lacks {count} of its causes.", count=omitted_count)
+
+
+def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
+    """Give the variables of each node that is up: after the round, and at the end if they still change."""
+    assert run.failure is not None
+    if not loop and not run.failure.is_late:
+        return
+    stop = run.steps.index(loop.round[-1]) + 1 if loop else len(run.steps)
+    states = {step.node: step.state for step in run.steps[:stop] if step.state}
+    last_states = {step.node: step.state for step in run.steps if step.state}
+    for node, state in sorted(states.items()):
+        if not state.is_up or not state.variables:
+            continue
+        if loop:
+            sentence = _("Node {node} after the round: {values}.", node=node, values=_assignments(state.variables))
+        else:
+            sentence = _("Node {node} at the end: {values}.", node=node, values=_assignments(state.variables))
+        changes = {
+            name: text for name, text in last_states[node].variables.items() if state.variables.get(name) != text
+        }
+        yield sentence + (" " + _("Different at the end: {values}.", values=_assignments(changes)) if changes else "")
+
+
+def _repetition_sentences(run: Run) -> Iterator[str]:
+    """If the goal was missed, say how often a client has repeated each request that is among the evidence."""
+    assert run.failure is not None
+    for named in run.failure.evidence if run.failure.is_late else ():
+        requests = [step for step in run.steps if step.is_client_request and step.subject is named.subject]
+        if len(requests) > 1:
+            yield _(
+                "The client kept repeating its request: {text} arrived {count} times, at the nodes {nodes}, and last "
+                "at {time} s.",
+                text=describe(named.text),
+                count=len(requests),
+                nodes=describe({step.node for step in requests}),
+                time=f"{requests[-1].time:.3f}",
+            )
+
+
+def _interruption_sentences(run: Run) -> Iterator[str]:
+    if any(step.kind is StepKind.CRASH and step.subject is not None for step in run.steps):
+        yield _(
+            "A crash before a store cuts a handler off. Its actions end there, but its variables are shown as if it "
+            "had finished."
+        )
+
+
+def _told_node(state: NodeState) -> ToldNode:
+    variables = {name: _short(text) for name, text in state.variables.items()}
+    disk = {name: _short(text) for name, text in state.disk.items()}
+    # Show a timer's name without the quotes that it has as a string.
+    timers = [json.loads(name) if name.startswith('"') and name.endswith('"') else name for name in state.timers]
+    return ToldNode(state.is_up, variables, disk, sorted(timers))
+
+
+def _sentence(step: Step, node_count: int) -> str:
+    """Return what happens in a step. Its `subject` is the message, the timer's name, the request, or the fault; in a
+    crash, the store that it has prevented."""
+    node, subject = step.node, step.subject
+    match step.kind:
+        case StepKind.START:
+            return _("node {node} starts", node=node)
+        case StepKind.RESTART:
+            return _("node {node} restarts, with only what it had stored", node=node)
+        case StepKind.MESSAGE:
+            assert step.cause is not None
+            message = _short(describe(unpack(subject.packed)))
+            return _(
+                "node {node} receives {message} from node {sender}", node=node, message=message, sender=step.cause.node
+            )
+        case StepKind.TIMER:
+            return _("the timer {name} of node {node} fires", node=node, name=_short(subject))
+        case StepKind.REQUEST:
+            return _("node {node} gets the request {request}", node=node, request=_short(describe(subject)))
+        case StepKind.CRASH if subject is not None:
+            return _("node {node} crashes, just before the store in line {line}", node=node, line=subject.line)
+        case StepKind.CRASH:
+            return _("node {node} crashes", node=node)
+        case StepKind.NETWORK if isinstance(subject, Partition):
+            return _(
+                "for {seconds} s, a partition separates {side} from {others}",
+                seconds=describe(subject.duration),
+                side=describe(subject.side),
+                others=describe(set(range(1, node_count + 1)) - subject.side),
+            )
+        case StepKind.NETWORK:
+            return _link_sentence(subject)
+
+
+def _link_sentence(fault: LinkFault) -> str:
+    if fault.sender and fault.receiver:
+        messages = _("messages from node {sender} to node {receiver}", sender=fault.sender, receiver=fault.receiver)
+    elif fault.sender:
+        messages = _("messages from node {sender}", sender=fault.sender)
+    elif fault.receiver:
+        messages = _("messages to node {receiver}", receiver=fault.receiver)
+    else:
+        messages = _("all messages")
+    fields = {"seconds": describe(fault.duration), "messages": messages, "delay": fault.delay}
+    if fault.effect is LinkEffect.LOSE:
+        return _("for {seconds} s, {messages} are lost", **fields)
+    if fault.effect is LinkEffect.DELAY:
+        return _("for {seconds} s, {messages} arrive {delay} s late", **fields)
+    return _("for {seconds} s, {messages} arrive twice, the copy {delay} s later", **fields)
+
+
+def _action_sentences(step: Step) -> Iterator[str]:
+    """Describe the actions in their order, and count those for which there is no room."""
+    # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
+    room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
+    skipped_count = 0
+    for actions in _action_groups(step.actions):
+        is_report = isinstance(actions[0], Report)
+        room[is_report] -= 1
+        if room[is_report] < 0:
+            skipped_count += len(actions)
+        else:
+            yield _action_sentence(actions)
+    if skipped_count:
+        yield _("further actions, not listed: {count}", count=skipped_count)
+
+
+def _action_groups(actions: list[Action]) -> Iterator[list[Action]]:
+    """Equal messages that are sent one after the other form a group. Any other action is a group of its own."""
+    for _key, group in groupby(actions, lambda action: action.packed if isinstance(action, Send) else id(action)):
+        yield list(group)
+
+
+def _action_sentence(actions: list[Action]) -> str:
+    match action := actions[0]:
+        case Send():
+            receivers = _short(", ".join(_receiver_text(send) for send in actions if isinstance(send, Send)))
+            message = _short(describe(unpack(action.packed)))
+            return _("sends {message} to {receivers}", message=message, receivers=receivers)
+        case SetTimer():
+            return _("sets the timer {name} to {seconds} s", name=_short(action.name), seconds=describe(action.seconds))
+        case CancelTimer(was_running=True):
+            return _("cancels the timer {name}", name=_short(action.name))
+        case CancelTimer():
+            return _("cancels the timer {name}, which was not running", name=_short(action.name))
+        case Store():
+            values = {name: describe(unpack(packed)) for name, packed in action.packed_values.items()}
+            return _("stores {values}", values=_assignments(values))
+        case Report():
+            arguments = {name: _short(describe(value)) for name, value in action.result.items()}
+            return _("line {line}: {reason}", line=action.line, reason=call_text("report", arguments))
+
+
+def _receiver_text(send: Send) -> str:
+    if send.is_lost:
+        return _("{node} (lost)", node=send.receiver)
+    if send.never_arrives:
+        return _("{node} (lost on its way, in a partition)", node=send.receiver)
+    return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
+
+
+def _assignments(values: dict[str, str]) -> str:
+    return ", ".join(f"{name} = {_short(text)}" for name, text in values.items())
+
+
+def _short(text: str) -> str:
+    return excerpt(text, VALUE_CHARACTERS_MAX)

@@ -1,0 +1,100 @@
+"""Draws a failed run of an exercise in the terminal: one column (*lane*) for each node, and time running down.
+
+           node  1   2   3
+       1  0.370  ●   │   │   node 1 gets the request {"to": 3, "text": "m3"}
+    !  2  0.412  │──────▶●   node 3 receives {"text": "m3"} from node 1 (from step 1)
+
+`!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a fault of the network, and ⋮ steps that are
+left out. `counterexample` has written the sentences. `draw_story` prints the summary that `story` has made.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from coreto.exercises.explaining.abridging import abridged
+from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.trace import StepKind
+from coreto.output.line_wrapping import wrap_text
+from coreto.texts import _
+
+LANE_WIDTH = 4
+MARGIN = " " * 13
+"""Room for the number and the time of a step."""
+TEXT_WIDTH_MIN = 30
+
+
+def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -> Iterator[str]:
+    """Yield the lines of the diagram. Sentences are wrapped at `columns`, unless that is 0."""
+    if not steps:
+        return
+    node_numbers = range(1, len(steps[0].nodes) + 1)
+    yield (
+        _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers).rstrip()
+    )
+    told_count = len(steps)
+    steps = abridged(steps, story)
+    previous_number = 0
+    # If the run ends in a loop, its last steps are one round of that loop (see `repetition`).
+    first_of_round = next((step for step in steps if step.repetitions), None)
+    for step in steps:
+        if step.number == previous_number + 2:
+            yield MARGIN + "⋮"
+        elif step.number > previous_number + 2:
+            yield MARGIN + "⋮ " + _("steps {first} to {last}", first=previous_number + 1, last=step.number - 1)
+        previous_number = step.number
+        if step is first_of_round:
+            yield MARGIN + "═══ " + _("one round of what repeats from here on") + " ═══"
+        yield from _step_lines(step, columns)
+    if len(steps) < told_count:
+        yield ""
+        yield from wrap_text(_("⋮ is left out here; --page and --json show those steps too."), columns)
+
+
+def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
+    """Yield the lines of the story, each event with its step and its line in the learner's file."""
+    headings = _("step"), _("line")
+    rows = [(event.number or "-", event.place, event.sentence) for event in story]
+    place_width = max(map(len, (headings[1], *(event.place for event in story))))
+    for number, line, sentence in [(*headings, _("what happened")), *rows] if rows else ():
+        lead = f"{number:>{len(headings[0])}}  {line:>{place_width}}  "
+        first, *others = wrap_text(sentence, _text_width(columns, len(lead)), "  ")
+        yield lead + first
+        yield from (" " * len(lead) + other for other in others)
+
+
+def _text_width(columns: int, used_columns: int) -> int:
+    return max(columns - used_columns, TEXT_WIDTH_MIN) if columns else 0
+
+
+def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
+    idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
+    text_width = _text_width(columns, len(MARGIN) + len(idle_lanes))
+    sentence = step.sentence
+    if step.cause is not None:
+        sentence += " " + _("(from step {number})", number=step.cause)
+    texts = list(wrap_text(sentence, text_width, "    "))
+    changes = ", ".join(f"{name} = {value}" for name, value in step.changes.items())
+    for detail in filter(None, (changes, *step.actions, step.path)):
+        texts += wrap_text("  " + detail, text_width, "    ")
+    mark = "!" if step.is_evidence else " "
+    yield f"{mark}{step.number:>3} {step.time:6.3f}  {_lanes_with_event(step, idle_lanes)}{texts[0]}"
+    for text in texts[1:]:
+        yield MARGIN + idle_lanes + text
+
+
+def _lanes_with_event(step: ToldStep, idle_lanes: str) -> str:
+    if step.kind == StepKind.NETWORK.value:
+        return idle_lanes.rstrip().replace(" ", "~").ljust(len(idle_lanes))
+    cells = list(idle_lanes)
+    column = (step.node - 1) * LANE_WIDTH
+    if step.sender is not None and step.sender != step.node:
+        sender_column = (step.sender - 1) * LANE_WIDTH
+        for between in range(min(column, sender_column) + 1, max(column, sender_column)):
+            cells[between] = "─"
+        if sender_column < column:
+            cells[column - 1] = "▶"
+        else:
+            cells[column + 1] = "◀"
+    cells[column] = "✗" if step.kind == StepKind.CRASH.value else "●"
+    return "".join(cells)

@@ -1,0 +1,455 @@
+"""Sums up a failed run in a few lines, its *story*, which is printed with the diagram of its steps.
+
+A story lists the steps that the judge has named, and two kinds of failure get a longer one.
+
+If a *text* (a client's chat message) was lost, replaced or doubled, it follows
+that text through the nodes' disks. If an election went wrong, it shows the messages that led to each result. Each
+`Event` names its step, and the line of the learner's file, after that of the call which led there:
+
+    step     line
+      12   56→103  node 1 stores "m1"
+      31    39→80  node 2, which has "m1", sends {"type": "vote", "epoch": 3} to node 3
+      32    41→86  node 3, which lacks "m1", sets role = "coordinator"
+      35   43→155  node 2 overwrites "m1" on its disk
+
+The learner chooses her own variables and messages, so the story cannot know what they mean. It searches the stored
+values for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and
+which messages were its votes (`_answers`). A wrong guess only picks a less useful step, because each sentence states
+what the run recorded, and never calls a step a vote or a win.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import NamedTuple
+
+from coreto.exercises.explaining.disk_copies import DiskCopies
+from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
+from coreto.exercises.variables import DEPTH_MAX, describe
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+ELECTION_RULES = ("two-coordinators", "epoch-went-back", "no-majority", "lower-node-won")
+"""The kinds of failure (`Failure.rule`, from `judges.elections`) that get the story of an election."""
+EVENTS_MAX = 14
+"""A longer story keeps its decisive events, and the earliest of the others."""
+VALUE_CHARACTERS_MAX = 100
+_ROLE = re.compile(r'"[^"]*"|(?!None|False)[A-Za-z_]+')
+"""Matches a variable's value, as `describe` writes it, that could be a role: a string, a member of an enum, or True."""
+
+
+class Event(NamedTuple):
+    """One line of the story."""
+
+    step: Step
+    line: int | None
+    """In the learner's file. None for a fault, and for something that the node did not do."""
+    sentence: str
+    is_decisive: bool = True
+    """False for what any correct run does too, such as storing a client's text. The terminal's diagram draws the
+    messages that led to an event only if the event is decisive."""
+
+    @property
+    def place(self) -> str:
+        """The line as text. The bug is often in the condition around a call, so a sole caller's line comes first."""
+        if self.line is None:
+            return ""
+        callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
+        return f"{min(callers)}→{self.line}" if len(callers) == 1 else str(self.line)
+
+
+def story_of(run: Run, source: str) -> list[Event]:
+    """Return the events in their order, or none if this kind of failure has no story.
+
+    The run's steps must have recorded their states and their lines. `source` is the text of the learner's file.
+    """
+    assert run.failure is not None
+    teller = _Teller(run, source)
+    if run.failure.texts:
+        events = list(teller.chat_events(run.failure.texts))
+    elif run.failure.rule in ELECTION_RULES:
+        events = list(teller.election_events())
+    elif run.failure.is_from_judge:
+        return list(_evidence_events(run.failure))[-EVENTS_MAX:]
+    else:
+        return []
+    positions = {step: position for position, step in enumerate(run.steps)}
+    events = sorted(dict.fromkeys(events), key=lambda event: positions[event.step])
+    by_weight = [event for event in events[::-1] if event.is_decisive] + [e for e in events if not e.is_decisive]
+    return [event for event in events if event in by_weight[:EVENTS_MAX]]
+
+
+class _Teller:
+    """Finds the events of one failed run. It may yield them in any order, and more than once."""
+
+    def __init__(self, run: Run, source: str) -> None:
+        assert run.failure is not None
+        self._steps = run.steps
+        self._failure = run.failure
+        self._source_lines = source.split("\n")
+        self._node_count = max(step.node for step in run.steps)
+        self._previous: dict[Step, Step] = {}
+        """For each step, the one before it at the same node."""
+        for node in range(1, self._node_count + 1):
+            own_steps = [step for step in run.steps if step.node == node]
+            self._previous |= {later: earlier for earlier, later in pairwise(own_steps)}
+
+    # The chat
+
+    def chat_events(self, texts: tuple[str, ...]) -> Iterator[Event]:
+        """`texts` are the text that was shown or confirmed first, and perhaps the one that took its place."""
+        evidence = self._failure.evidence
+        lost, *rivals = (DiskCopies(self._steps, text) for text in texts)
+        yield from self._disk_events(lost)
+        yield from self._memory_events(lost)
+        yield from self._unloaded_events(lost)
+        yield self._report_of(lost, evidence[0])
+        for rival in rivals:
+            yield from self._disk_events(rival)
+            yield self._report_of(rival, evidence[-1])
+
+        # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If
+        # another coordinator than the text's own was behind that, tell how this coordinator was elected.
+        harmful_steps = [change.step for change in lost.changes if change.count_after == 0][:1] + list(evidence[1:])
+        first_win = self._win_behind(evidence[0])
+        for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
+            if win is None or win is first_win:
+                continue
+            yield from self._win_events(win, lost)
+            # The earlier election matters only if both winners received a vote with the same bytes. They have then
+            # probably won the same epoch, so some node has voted twice.
+            if first_win and {*map(_content, self._answers(win))} & {*map(_content, self._answers(first_win))}:
+                yield from self._win_events(first_win, lost)
+                yield from self._restarts_of_shared_voters(first_win, win)
+        for step in harmful_steps:
+            # A follower did the harm because of a message, so show who sent that.
+            if step.kind is StepKind.MESSAGE and not self._is_coordinator(step):
+                yield _send_event(step)
+
+    def _disk_events(self, copies: DiskCopies) -> Iterator[Event]:
+        """Yield the stores that add or remove the text.
+
+        Only some nodes are told: those in the failure's evidence, the first that stored the text, and the first that
+        lost it. The others appear only in the count of disks, in `_report_of`.
+        """
+        nodes = {step.node for step in self._failure.evidence}
+        nodes |= {change.step.node for change in copies.changes[:1]}
+        first_loss = next((change for change in copies.changes if change.count_after == 0), None)
+        for change in copies.changes:
+            step = change.step
+            fields = {"node": step.node, "text": describe(copies.text)}
+            if step.node not in nodes and change is not first_loss:
+                continue
+            if change.count_before == 0:
+                is_decisive = copies.text == self._failure.texts[0] and step.kind is StepKind.MESSAGE
+                yield Event(step, change.line, _("node {node} stores {text}", **fields), is_decisive)
+            elif change.count_after == 0 and copies.text == self._failure.texts[0]:
+                yield Event(step, change.line, _("node {node} overwrites {text} on its disk", **fields))
+            elif change.count_after > change.count_before:
+                yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
+
+    def _memory_events(self, copies: DiskCopies) -> Iterator[Event]:
+        """Tell each crash of a node that had the text only in a variable."""
+        for crash in (step for step in self._steps if step.kind is StepKind.CRASH):
+            arrival = self._previous[crash]
+            if not copies.is_in_memory(arrival) or crash.node in copies.holders(crash):
+                continue
+            # Go back to the step in which the text came into the node's variables.
+            while arrival in self._previous and copies.is_in_memory(self._previous[arrival]):
+                arrival = self._previous[arrival]
+            fields = {"node": crash.node, "text": describe(copies.text)}
+            if crash.node not in copies.holders(arrival):
+                sentence = _("node {node} has {text} in a variable, but not on its disk", **fields)
+                yield Event(arrival, None, sentence + _of_lines(arrival))
+            yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
+
+    def _unloaded_events(self, copies: DiskCopies) -> Iterator[Event]:
+        """Tell each restart after which a node has the text on its disk, but not in a variable as before its crash."""
+        for restart in (step for step in self._steps if step.kind is StepKind.RESTART):
+            before_crash = self._previous[self._previous[restart]]
+            is_forgotten = copies.is_in_memory(before_crash) and not copies.is_in_memory(restart)
+            if is_forgotten and restart.node in copies.holders(restart):
+                fields = {"node": restart.node, "text": describe(copies.text)}
+                sentence = _("node {node} restarts with {text} on its disk, but in no variable", **fields)
+                yield Event(restart, None, sentence + _of_lines(restart))
+
+    def _report_of(self, copies: DiskCopies, step: Step) -> Event:
+        """Return the event in which this step confirms or shows the text, and whether too few disks have it.
+
+        If the text is missing at the end of the run (`is_late`), the evidence is its ✓. Otherwise it is a shown chat.
+        """
+        key = "confirmed" if self._failure.is_late else "chat"
+        report = next(report for report in _reports(step) if copies.count_in(report.result.get(key)))
+        fields = {"node": step.node, "text": describe(copies.text)}
+        if key == "confirmed":
+            sentence = _("node {node} gives {text} its ✓", **fields)
+        else:
+            sentence = _("node {node} shows {text}", **fields)
+        # A higher count proves nothing, because a disk may have the text in an entry that is going to be replaced.
+        if 2 * (count := len(copies.holders(step))) <= self._node_count:
+            sentence += "; " + _("it is on only {count} of {total} disks", count=count, total=self._node_count)
+        return Event(step, report.line, sentence)
+
+    def _win_behind(self, step: Step) -> Step | None:
+        """Return the win of the coordinator that made this step, or that sent its message."""
+        if step.kind is StepKind.MESSAGE and step.cause and not self._is_coordinator(step):
+            step = step.cause
+        return self._win_before(step)
+
+    def _is_coordinator(self, step: Step) -> bool:
+        """Guess whether the node is coordinator after this step: the variable that its last win set is unchanged."""
+        win = self._win_before(step)
+        if win is None or win.state is None or step.state is None:
+            return False
+        name = self._role_changes(win)[0]
+        return step.state.variables.get(name) == win.state.variables[name]
+
+    def _win_before(self, step: Step) -> Step | None:
+        """Guess the step, up to this one, in which this node became coordinator; None if it has not since its start.
+
+        That is the last step in which a message changed a variable like a role, and made the node send several
+        messages.
+        """
+        while not (step.kind is StepKind.MESSAGE and self._role_changes(step) and len(_sends(step)) > 1):
+            if step.kind is StepKind.RESTART or step not in self._previous:
+                return None
+            step = self._previous[step]
+        return step
+
+    def _role_changes(self, step: Step) -> list[str]:
+        """Return the changed variables that could hold a role: a string, a member of an enum, or True."""
+        return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
+
+    def _win_events(self, win: Step, copies: DiskCopies) -> Iterator[Event]:
+        """Yield a win, with the request and the votes before it. Say of the voters and the winner who has the text."""
+
+        def subject(step: Step) -> str:
+            if not copies.is_known_at(step):
+                return _("node {node}", node=step.node)
+            fields = {"node": step.node, "text": describe(copies.text)}
+            if step.node in copies.holders(step) or copies.is_in_memory(step):
+                return _("node {node}, which has {text},", **fields)
+            return _("node {node}, which lacks {text},", **fields)
+
+        yield from self._request_events(win)
+        for answer in self._answers(win):
+            assert answer.cause is not None
+            yield _send_event(answer, subject(answer.cause))
+        name = self._role_changes(win)[0]
+        yield self._assignment_event(win, name, subject(win))
+
+    def _assignment_event(self, step: Step, name: str, subject: str) -> Event:
+        assignment = re.compile(rf"\bself\.{re.escape(name)}\b[^=]*=[^=]")
+        lines = [line for line in step.lines if assignment.search(self._source_lines[line - 1])]
+        fields = {"subject": subject, "name": name, "value": _short(self._changes(step)[name])}
+        return Event(step, lines[-1] if lines else None, _("{subject} sets {name} = {value}", **fields))
+
+    # The elections
+
+    def election_events(self) -> Iterator[Event]:
+        evidence = self._failure.evidence
+        if self._failure.rule == "epoch-went-back":
+            yield from map(_report_event, evidence)
+            yield from self._restarts(evidence[0], evidence[-1])
+            yield from (_send_event(step) for step in evidence[1:] if step.kind is StepKind.MESSAGE)
+            return
+        # In these exercises a win need not be guessed: it is the step in which a node reports itself as coordinator.
+        wins = [self._own_report(step) for step in evidence]
+        for step, win in zip(evidence, wins, strict=True):
+            if win is None:  # a follower has named a node that never claimed this epoch
+                yield _report_event(step)
+                if step.kind is StepKind.MESSAGE:
+                    yield _send_event(step)
+            elif self._failure.rule == "lower-node-won":
+                yield from self._unanswered_events(win)
+            else:
+                answers = self._answers(win)
+                yield from self._request_events(win)
+                yield from map(_send_event, answers)
+                for first, second in pairwise(answers):
+                    if first.subject is second.subject:
+                        fields = {"node": win.node, "sender": second.cause and second.cause.node}
+                        yield Event(second, None, _("node {node} receives a second copy from node {sender}", **fields))
+                count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
+                heard = _("with these messages, only {count} of {total} back it", count=count, total=self._node_count)
+                yield _report_event(win, f"; {heard}" if answers and 2 * count <= self._node_count else "")
+        if len(wins) > 1 and wins[0] and wins[1]:
+            yield from self._restarts_of_shared_voters(wins[0], wins[1])
+
+    def _own_report(self, step: Step) -> Step | None:
+        """Return the step in which the coordinator that this step reports made the same report itself, if it did."""
+        result = _last_report(step).result
+        if result["coordinator"] == step.node:
+            return step
+        own_steps = (other for other in self._steps if other.node == result["coordinator"])
+        return next((other for other in own_steps if result in (report.result for report in _reports(other))), None)
+
+    def _unanswered_events(self, win: Step) -> Iterator[Event]:
+        """Explain why a node has won the bully election although a higher one was up.
+
+        It won when its timer expired. So tell what became of the messages that it sent to higher nodes as it set that
+        timer: each was not answered, or its answer did not prevent the win.
+        """
+        call = win.cause if win.kind is StepKind.TIMER else None
+        for arrival in self._arrivals_of(call):
+            if arrival.node > win.node:
+                yield _send_event(arrival)
+                replies = [reply for reply in self._arrivals_of(arrival) if reply.node == win.node]
+                yield from map(_send_event, replies[:1])
+                for reply in replies[:1]:
+                    yield Event(
+                        reply,
+                        None,
+                        _("node {node} receives the answer of node {sender}", node=win.node, sender=arrival.node)
+                        + _of_lines(reply),
+                    )
+                if not any(send.receiver == win.node for send in _sends(arrival)):
+                    sentence = _("node {node} does not answer node {sender}", node=arrival.node, sender=win.node)
+                    yield Event(arrival, None, sentence + _of_lines(arrival))
+        yield _report_event(win)
+
+    def _arrivals_of(self, sender: Step | None) -> list[Step]:
+        return [step for step in self._steps if sender and step.kind is StepKind.MESSAGE and step.cause is sender]
+
+    # Both
+
+    def _answers(self, win: Step) -> list[Step]:
+        """Guess the steps in which the winner received its votes, in their order.
+
+        They are `win` itself, and the earlier messages of the same kind that changed a variable of the node. The search
+        stops at the node's last timer or start, where its candidacy has probably begun.
+        """
+        answers = []
+        step = win
+        while step.kind in (StepKind.MESSAGE, StepKind.REQUEST):
+            is_alike = step.kind is StepKind.MESSAGE and _form(step) == _form(win)
+            if is_alike and (step is win or self._changes(step)):
+                answers.append(step)
+            step = self._previous[step]
+        return answers[::-1]
+
+    def _request_events(self, win: Step) -> Iterator[Event]:
+        """Yield the sending of the request that the winning vote answers, unless the vote was sent from a timer."""
+        if win.kind is StepKind.MESSAGE and win.cause and win.cause.kind is StepKind.MESSAGE:
+            yield _send_event(win.cause)
+
+    def _restarts_of_shared_voters(self, win: Step, other_win: Step) -> Iterator[Event]:
+        """Yield the restarts of each node that voted for both winners, between its votes: it may have forgotten one.
+
+        A winner counts as having voted for itself.
+        """
+        backers = [[step, *(a.cause for a in self._answers(step) if a.cause)] for step in (win, other_win)]
+        for one in backers[0]:
+            for other in backers[1]:
+                if one.node == other.node:
+                    yield from self._restarts(*sorted((one, other), key=self._steps.index))
+
+    def _restarts(self, first: Step, last: Step) -> Iterator[Event]:
+        """Yield the restarts between two steps of one node, each with its disk, the last store, and what it forgot."""
+        for position in range(self._steps.index(first), self._steps.index(last)):
+            step = self._steps[position]
+            if step.node == last.node and step.kind is StepKind.RESTART and (crash := self._previous[step].state):
+                stores = [(s, a) for s in self._steps[:position] for a in s.actions if isinstance(a, Store)]
+                for storing, store in [pair for pair in stores if pair[0].node == step.node][-1:]:
+                    values = _assignments({name: describe(unpack(raw)) for name, raw in store.packed_values.items()})
+                    sentence = _("node {node} stores {text}", node=step.node, text=values)
+                    yield Event(storing, store.line, sentence)
+                disk = _assignments(crash.disk) or _("its disk is empty")
+                sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+                yield Event(step, None, f"{sentence}: {disk}")
+                for name, value in self._changes(step).items():
+                    if crash.disk.get(name) != value and name in (*crash.disk, *self._lost_names(step)):
+                        yield self._assignment_event(step, name, _("node {node}", node=step.node))
+
+    def _lost_names(self, restart: Step) -> list[str]:
+        """Return the variables that had a value before the crash, and are None after this restart."""
+        before = self._previous[self._previous[restart]].state
+        values = self._changes(restart)
+        return [name for name, text in before.variables.items() if text != values.get(name) == "None"] if before else []
+
+    def _changes(self, step: Step) -> dict[str, str]:
+        """Return the variables that this step has changed, with their new values as text."""
+        before = self._previous[step].state if step in self._previous else None
+        variables = step.state.variables if step.state else {}
+        return {name: text for name, text in variables.items() if not before or before.variables.get(name) != text}
+
+
+def _evidence_events(failure: Failure) -> Iterator[Event]:
+    """Yield the steps that the judge has named. None is decisive: the bug shows there, but may lie anywhere before."""
+    reports = failure.reports or [_last_report(step) if _reports(step) else None for step in failure.evidence]
+    for step, report in sorted(zip(failure.evidence, reports, strict=True), key=lambda pair: pair[0].time):
+        if report is not None:
+            sentence = _report_sentence(step, report)
+        elif step.kind is StepKind.REQUEST:
+            sentence = _(
+                "node {node} gets the request {request}", node=step.node, request=_short(describe(step.subject))
+            )
+        elif step.kind is StepKind.CRASH:
+            sentence = _("node {node} crashes", node=step.node)
+        elif step.kind is StepKind.RESTART:
+            sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+        else:
+            continue
+        yield Event(step, report.line if report else None, sentence + _of_lines(step), is_decisive=False)
+
+
+def _send_event(arrival: Step, subject: str = "") -> Event:
+    """Return the event of sending the message that arrives in this step."""
+    assert arrival.cause is not None
+    message = describe(unpack(arrival.subject.packed))
+    if len(message) > VALUE_CHARACTERS_MAX:  # keep its numbers, and write … for its lists
+        message = describe(unpack(arrival.subject.packed), depth=DEPTH_MAX - 1)
+    sentence = _(
+        "{subject} sends {message} to node {receiver}",
+        subject=subject or _("node {node}", node=arrival.cause.node),
+        message=_short(message),
+        receiver=arrival.node,
+    )
+    return Event(arrival.cause, arrival.subject.line, sentence)
+
+
+def _report_event(step: Step, remark: str = "") -> Event:
+    report = _last_report(step)
+    return Event(step, report.line, _report_sentence(step, report) + remark)
+
+
+def _report_sentence(step: Step, report: Report) -> str:
+    values = _assignments({name: describe(value) for name, value in report.result.items()})
+    return _("node {node} reports {values}", node=step.node, values=values)
+
+
+def _reports(step: Step) -> list[Report]:
+    return [action for action in step.actions if isinstance(action, Report)]
+
+
+def _last_report(step: Step) -> Report:
+    return _reports(step)[-1]
+
+
+def _sends(step: Step) -> list[Send]:
+    return [action for action in step.actions if isinstance(action, Send)]
+
+
+def _content(arrival: Step) -> bytes:
+    return bytes(arrival.subject.packed)
+
+
+def _form(step: Step) -> int | None:
+    """Return the line that has sent this step's message. Messages from one line are of one kind."""
+    return step.subject.line if step.kind is StepKind.MESSAGE else None
+
+
+def _of_lines(step: Step) -> str:
+    """Return " (lines passed: …)", for a step whose mistake is something that it did not do, and so has no one line."""
+    return " (" + _("lines passed: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
+
+
+def _assignments(values: dict[str, str]) -> str:
+    return _short(", ".join(f"{name} = {text}" for name, text in values.items()))
+
+
+def _short(text: str) -> str:
+    return excerpt(text, VALUE_CHARACTERS_MAX)

@@ -1,0 +1,288 @@
+"""A schedule is everything that happens to the nodes from outside in one run: faults and requests.
+
+A seed determines a schedule. Times are virtual seconds since the start of the run. No fault depends on another, so
+`shrinking` can remove any of them to find a shorter run that still fails.
+
+There are two kinds. A *blind* schedule has `faults`, at times that are fixed before the run; this module draws them. An
+*aimed* schedule has `strikes` instead: faults that wait until a node does something, such as winning an election, and
+then hit that node. The module `strikes` draws those.
+
+Do not change what a seed draws for a blind schedule, not even the order of the calls of `random`. Coreto prints
+commands that repeat a failure by its level and seed, and they must still do so in later releases.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import cached_property, lru_cache
+from itertools import product
+from random import Random
+from typing import Any, NamedTuple
+
+from coreto.exercises.planning.strikes import RESTART_HARMS, Harm, Strike
+
+LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
+"""Seconds that a message travels if no fault delays it."""
+DELAY_MIN, DELAY_MAX = 0.3, 1.5
+"""Seconds that a delay adds."""
+COPY_DELAY_MIN = 0.01
+"""The fewest seconds by which a duplicate follows its original."""
+LINK_FAULT_SECONDS_MAX, PARTITION_SECONDS_MAX, DOWNTIME_MAX = 3.0, 4.0, 3.0
+"""The most seconds that a drawn link fault, partition or downtime lasts. A *downtime* runs from a crash to the
+restart."""
+LONG_DOWNTIME_MAX = 30.0
+"""Takes the place of `DOWNTIME_MAX` in a run with `Schedule.is_long`."""
+TRIGGER_SECONDS = 1.5
+"""A crash that waits for its trigger is dropped after this many seconds."""
+QUICK_DOWNTIME = 0.02
+"""A downtime so short that the other nodes' timeouts usually miss it."""
+NODE_COUNTS = (3, 3, 3, 4, 5)
+"""Mostly three nodes, because their runs are the easiest to read."""
+AIMED_NODE_COUNTS = (3, 3, 3, 4, 5, 5)
+"""Five nodes are more frequent here: only then can an old coordinator keep a follower while a majority replaces it."""
+
+
+class LinkEffect(Enum):
+    """What a faulty link does to a message."""
+
+    LOSE = auto()
+    DELAY = auto()
+    DUPLICATE = auto()
+
+
+@dataclass(frozen=True)
+class LinkFault:
+    """Affects the messages that are sent during `duration`. A sender or receiver of None stands for every node."""
+
+    time: float
+    duration: float
+    effect: LinkEffect
+    sender: int | None
+    receiver: int | None
+    delay: float = 0.0
+    """Seconds by which the message, or its duplicate, is late."""
+
+    @property
+    def end(self) -> float:
+        return self.time + self.duration + self.delay
+
+    def affects(self, sender: int, receiver: int, now: float) -> bool:
+        is_active = self.time <= now < self.time + self.duration
+        return is_active and self.sender in (None, sender) and self.receiver in (None, receiver)
+
+
+@dataclass(frozen=True)
+class Partition:
+    """No message passes between the nodes in `side` and the others."""
+
+    time: float
+    duration: float
+    side: frozenset[int]
+
+    @property
+    def end(self) -> float:
+        return self.time + self.duration
+
+    def separates(self, sender: int, receiver: int, now: float) -> bool:
+        return self.time <= now < self.end and (sender in self.side) != (receiver in self.side)
+
+
+class Trigger(Enum):
+    """What a crash waits for after its `time`.
+
+    Many bugs need a crash right after a node has sent or reported something that it has not stored.
+    """
+
+    AT_ONCE = auto()
+    AFTER_SEND = auto()
+    AFTER_REPORT = auto()
+    """After the node has called `Node.report`, with which it tells the judge a result."""
+
+
+@dataclass(frozen=True)
+class Crash:
+    """A node crashes, and restarts after `downtime`, which may be infinite."""
+
+    time: float
+    node: int
+    downtime: float
+    trigger: Trigger = Trigger.AT_ONCE
+
+    @property
+    def end(self) -> float:
+        """The latest time of the restart; without a restart, the latest time of the crash."""
+        waiting = 0.0 if self.trigger is Trigger.AT_ONCE else TRIGGER_SECONDS
+        return self.time + waiting + (self.downtime if math.isfinite(self.downtime) else 0.0)
+
+
+Fault = LinkFault | Partition | Crash
+
+
+class Request(NamedTuple):
+    """A client's request to a node."""
+
+    time: float
+    node: int
+    content: dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """The input of one run."""
+
+    seed: int
+    node_count: int
+    faults: tuple[Fault, ...] = ()
+    requests: tuple[Request, ...] = ()
+    strikes: tuple[Strike, ...] = ()
+    """Empty in a blind schedule."""
+    is_brief: bool = False
+    """Whether the run ends as soon as the judge's goal is met. Other runs go on, to see that the goal stays met."""
+    is_long: bool = False
+    """Whether clients post dozens of chat messages. The run then allows more time, larger values and a longer
+    downtime."""
+    expects_flood: bool = False
+    """Whether growing traffic fails the run even while it is still light (see `flood`). `shrinking` sets this for a
+    program that has already flooded, so that its runs end sooner."""
+
+    @cached_property
+    def nodes(self) -> range:
+        return range(1, self.node_count + 1)
+
+    @property
+    def has_crashes(self) -> bool:
+        # A strike consists of moves, and a move's `harm` is its kind of fault. The `RESTART_HARMS` are the crashes that
+        # a restart follows.
+        harms = {move.harm for strike in self.strikes for move in strike.moves}
+        return any(isinstance(fault, Crash) for fault in self.faults) or bool(harms & {*RESTART_HARMS, Harm.KILL})
+
+    @cached_property
+    def faults_end(self) -> float:
+        return max((fault.end for fault in self.faults), default=0.0)
+
+    @cached_property
+    def end(self) -> float:
+        """The time at which all `faults` are over and all `requests` are made. Strikes can come later."""
+        return max([self.faults_end, *(request.time for request in self.requests)])
+
+    def latency(self, sender: int, receiver: int) -> float:
+        """Return the seconds that a message needs between two nodes. It is the same in both directions."""
+        return _latency(self.seed, min(sender, receiver), max(sender, receiver))
+
+    def clock_at_start(self, node: int) -> float:
+        """Return what a node's clock shows when the run begins. Any two clocks are 1 to 10 seconds apart."""
+        return float(_clock_readings(self.seed)[node - 1])
+
+
+FaultSource = Callable[[Random, range, float], list[Fault]]
+"""Draws faults of one kind, for these nodes and this time."""
+
+
+def draw_faults(random: Random, nodes: range, sources: Sequence[FaultSource]) -> tuple[Fault, ...]:
+    """Draw faults in bursts, because most bugs need several at once. Half of the runs begin with a burst.
+
+    A *burst* is one to four draws from `sources`, all for the same time. The sources are the functions below, from
+    `losses` to `partitions`.
+    """
+    if not sources:
+        return ()
+    faults: list[Fault] = []
+    time = random.choice((0.0, _seconds(random, 1.0, 2.0)))
+    for _burst in range(random.randint(1, 3)):
+        for source in random.choices(sources, k=random.randint(1, 4)):
+            faults += source(random, nodes, time)
+        time += _seconds(random, 0.3, 2.0)
+    return tuple(faults)
+
+
+def losses(random: Random, nodes: range, time: float) -> list[Fault]:
+    sender, receiver = _draw_link(random, nodes)
+    return [LinkFault(time, _draw_duration(random), LinkEffect.LOSE, sender, receiver)]
+
+
+def delays(random: Random, nodes: range, time: float) -> list[Fault]:
+    sender, receiver = _draw_link(random, nodes)
+    delay = _seconds(random, DELAY_MIN, DELAY_MAX)
+    return [LinkFault(time, _draw_duration(random), LinkEffect.DELAY, sender, receiver, delay)]
+
+
+def duplicates(random: Random, _nodes: range, time: float) -> list[Fault]:
+    delay = random.choice((COPY_DELAY_MIN, _seconds(random, DELAY_MIN, DELAY_MAX)))
+    return [LinkFault(time, _draw_duration(random), LinkEffect.DUPLICATE, None, None, delay)]
+
+
+def restarts(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Crash one node, all but one, or all."""
+    victims = random.sample(nodes, random.choice((1, len(nodes) - 1, len(nodes))))
+    trigger = random.choice(list(Trigger))
+    return [Crash(time, node, random.choice((QUICK_DOWNTIME, _draw_downtime(random))), trigger) for node in victims]
+
+
+def power_cuts(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Crash every node as soon as it reports something. Only what was stored by then survives."""
+    return [Crash(time, node, _draw_downtime(random), Trigger.AFTER_REPORT) for node in nodes]
+
+
+def forgetful_bridges(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Leave one node as the only link between two groups, and restart it right after it has sent something.
+
+    If it forgets what it has promised to one group, it can give the other group a majority too.
+    """
+    # Shuffle the nodes. The first is the bridge; the two halves of the others lose all messages to each other.
+    bridge, *others = random.sample(nodes, len(nodes))
+    middle = len(others) // 2
+    duration = _draw_duration(random)
+    faults: list[Fault] = [Crash(time, bridge, QUICK_DOWNTIME, Trigger.AFTER_SEND)]
+    for left_node, right_node in product(others[:middle], others[middle:]):
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, left_node, right_node))
+        faults.append(LinkFault(time, duration, LinkEffect.LOSE, right_node, left_node))
+    return faults
+
+
+def partitions(random: Random, nodes: range, time: float) -> list[Fault]:
+    """Cut off at most half of the nodes from the others."""
+    side = random.sample(nodes, random.randint(1, len(nodes) // 2))
+    return [Partition(time, _seconds(random, 1.0, PARTITION_SECONDS_MAX), frozenset(side))]
+
+
+def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ...]:
+    """Crash the victims for good, one soon after the other, so that a crash can hit the recovery from the last one."""
+    crashes = []
+    time = random.choice((0.0, _seconds(random, 1.0, 3.0)))
+    for node in victims:
+        crashes.append(Crash(time, node, math.inf, random.choice((Trigger.AT_ONCE, Trigger.AFTER_SEND))))
+        time += _seconds(random, 0.0, 1.0)
+    return tuple(crashes)
+
+
+@lru_cache(maxsize=64)
+def _latency(seed: int, lower_node: int, higher_node: int) -> float:
+    # Each link has its own generator, so its latency does not depend on what else has been drawn.
+    return round(Random(f"{seed}/latency/{lower_node}/{higher_node}").uniform(LATENCY_MIN, LATENCY_MAX), 3)
+
+
+@lru_cache(maxsize=1)
+def _clock_readings(seed: int) -> list[int]:
+    """Return a different whole number of seconds, from 100 to 110, for each node of the largest cluster."""
+    return Random(f"{seed}/clocks").sample(range(100, 111), max(NODE_COUNTS))
+
+
+def _draw_link(random: Random, nodes: range) -> tuple[int | None, int | None]:
+    """Draw one link, all links from a node, all links to a node, or all links."""
+    sender, receiver = random.sample(nodes, 2)
+    return random.choice(((sender, receiver), (sender, None), (None, receiver), (None, None)))
+
+
+def _draw_duration(random: Random) -> float:
+    return _seconds(random, 1.0, LINK_FAULT_SECONDS_MAX)
+
+
+def _draw_downtime(random: Random) -> float:
+    return _seconds(random, 0.1, DOWNTIME_MAX)
+
+
+def _seconds(random: Random, seconds_min: float, seconds_max: float) -> float:
+    return round(random.uniform(seconds_min, seconds_max), 2)

@@ -1,0 +1,98 @@
+"""Handles the learner's `print()` and `breakpoint()`.
+
+They work only in the one run that she debugs, with `coreto simulate --seeds N`. While Coreto tries many seeds, her
+output is dropped and her breakpoints do nothing.
+"""
+
+from __future__ import annotations
+
+import io
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from types import FrameType
+from typing import Any, TextIO
+
+from coreto.exercises.student_code.monitor import Monitor
+from coreto.texts import _
+
+
+class Console(io.TextIOBase):
+    """Replaces her standard output and standard error, and begins each line with the virtual time and the node.
+
+    `print` itself is never replaced. So a `print` that raises an exception does so in every run, shown or not.
+    """
+
+    encoding = "utf-8"
+
+    def __init__(self, monitor: Monitor, terminal: TextIO | None) -> None:
+        """Without a `terminal`, her text is dropped, and her breakpoints do nothing."""
+        self._monitor = monitor
+        self._terminal = terminal
+        self._is_at_line_start = True
+
+    @contextmanager
+    def as_standard_streams(self) -> Iterator[None]:
+        with redirect_stdout(self), redirect_stderr(self):
+            try:
+                yield
+            finally:
+                if self._terminal is not None:
+                    sys.settrace(None)  # if she was stepping in the debugger, it must not stop in the next run
+                    self._end_line()
+
+    def write(self, text: str) -> int:
+        length = str.__len__(text)  # raises TypeError for bytes, as a real text stream does
+        if self._terminal is not None:
+            for line in io.StringIO(text, newline="\n"):
+                self._show(self._label() + line if self._is_at_line_start else line)
+        return length
+
+    def reconfigure(self, **_options: object) -> None:
+        """Do nothing. Programs written on Windows often call `sys.stdout.reconfigure(encoding=…)`."""
+
+    def breakpoint(self, *_arguments: object, **_options: object) -> None:
+        if self._terminal is not None:
+            self._end_line()
+            self._show(self._label().rstrip() + "\n")
+            _debugger(self._monitor, self._terminal).set_trace(sys._getframe(1))
+
+    def _label(self) -> str:
+        step = self._monitor.step
+        return "" if step is None else _("[{time} s, node {node}]", time=f"{step.time:.3f}", node=step.node) + " "
+
+    def _end_line(self) -> None:
+        if not self._is_at_line_start:
+            self._show("\n")
+
+    def _show(self, text: str) -> None:
+        assert self._terminal is not None
+        self._is_at_line_start = text.endswith("\n")
+        try:
+            self._terminal.write(text)
+            self._terminal.flush()
+        except OSError:  # as in `coreto simulate … | head`
+            self._monitor.quit()
+
+
+def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the class exists only here
+    import pdb  # imported late, because it is slow to load and most runs need no debugger
+
+    class Debugger(pdb.Pdb):
+        """Stops only in her file."""
+
+        def stop_here(self, frame: FrameType) -> bool:
+            return frame.f_code.co_filename == monitor.file_name and super().stop_here(frame)
+
+        def interaction(self, frame: FrameType | None, traceback: Any) -> None:  # noqa: ANN401 -- differs by version
+            with monitor.resting(), redirect_stdout(terminal):
+                super().interaction(frame, traceback)
+
+        def do_quit(self, arg: str) -> bool:
+            terminal.flush()
+            monitor.quit()  # `pdb` would raise `BdbQuit`, which her code could catch
+
+        do_q = do_exit = do_EOF = do_quit  # noqa: N815 -- the names of `pdb`
+
+    with redirect_stdout(terminal):  # given its output as an argument, `pdb` would offer no line editing
+        return Debugger(nosigint=True)

@@ -1,0 +1,119 @@
+"""Decides what an `import` in the learner's file returns.
+
+A node may use only modules that have no clock, file or network. Learners import others too, for a type annotation or
+for a block under `if __name__ == "__main__"`. So `import socket` succeeds, but returns a *stand-in* object, and the run
+fails only if a node uses that object.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
+
+from coreto.exercises.student_code.caches import private_functools
+from coreto.exercises.student_code.chance import LazyRandom, private_random
+from coreto.exercises.student_code.monitor import Monitor
+from coreto.texts import N_, _
+
+STANDARD_MODULES = (
+    "__future__",
+    "abc",
+    "bisect",
+    "collections",
+    "contextlib",
+    "copy",
+    "dataclasses",
+    "enum",
+    "fractions",
+    "functools",
+    "heapq",
+    "itertools",
+    "json",
+    "logging",
+    "math",
+    "operator",
+    "pprint",
+    "random",
+    "re",
+    "statistics",
+    "string",
+    "sys",
+    "textwrap",
+    "traceback",
+    "types",
+    "typing",
+    "warnings",
+)
+"""What a solution may use. The packaged program contains them all (build/coreto.spec)."""
+_USE_CLOCK = N_("The simulation has its own time: read it with self.now(), and wait with self.set_timer().")
+_USE_SEND = N_("The simulation is the network: use self.send().")
+REPLACEMENTS = {
+    "time": _USE_CLOCK,
+    "datetime": _USE_CLOCK,
+    "threading": _USE_CLOCK,
+    "asyncio": _USE_CLOCK,
+    "socket": _USE_SEND,
+    "zmq": _USE_SEND,
+    "msgpack": _USE_SEND,
+    "pdb": N_("To stop in the debugger, call breakpoint()."),
+}
+"""Advice on what to use in place of a forbidden module."""
+
+
+class UnavailableModuleError(ModuleNotFoundError):
+    """Raised for a module outside Python's library. Her code may catch it, as it would on a computer without it."""
+
+
+def import_function(monitor: Monitor, generator: LazyRandom) -> Callable[..., object]:
+    """Return the `__import__` of her builtins."""
+    private_modules = {"functools": private_functools(monitor), "random": private_random(generator)}
+
+    def import_module(
+        name: str,
+        globals: Any = None,  # noqa: A002, ANN401 -- the signature of `__import__`
+        locals: Any = None,  # noqa: A002, ANN401 -- the same
+        fromlist: Any = (),  # noqa: ANN401 -- the same
+        level: int = 0,
+    ) -> object:
+        package = "." * level + name.partition(".")[0]
+        # Python's own C code also imports through this function, while her code is running. It passes a list as
+        # `fromlist`, which an `import` statement never does. Such an import gets the real module.
+        is_for_python = isinstance(fromlist, list)
+        if package == name and name in private_modules and not is_for_python:
+            return private_modules[name]
+        if is_for_python or package in STANDARD_MODULES or package == "coreto":
+            return __import__(name, globals, locals, fromlist, level)
+        if package in sys.stdlib_module_names or package in REPLACEMENTS:
+            return _stand_in(partial(monitor.refuse, "import", _refusal(package)))
+        sentence = _(
+            "A node cannot use {module}. Use one file: if that module is yours, copy its code into this file.",
+            module=package,
+        )
+        raise UnavailableModuleError(sentence, name=name)
+
+    return import_module
+
+
+def _refusal(module: str) -> str:
+    allowed = _("It may use: {modules}.", modules=", ".join(STANDARD_MODULES[1:]))
+    advice = _(REPLACEMENTS[module]) if module in REPLACEMENTS else allowed
+    return _("A node cannot use {module}. {advice}", module=module, advice=advice)
+
+
+def _stand_in(refuse: Callable[[], NoReturn]) -> object:
+    """Return an object that can be named, also in an annotation such as `zmq.Socket | None`, but not used."""
+
+    def attribute(stand_in: object, name: str) -> object:
+        if name == "__all__":  # `from socket import *`
+            refuse()
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return stand_in
+
+    # A call, a comparison, arithmetic or subclassing is refused. `|` and `[]` occur in annotations, so they pass.
+    uses = "call bool str iter len contains index float lt le gt ge add radd sub rsub mul rmul truediv mro_entries"
+    members: dict[str, object] = {f"__{use}__": lambda *_arguments, **_options: refuse() for use in uses.split()}
+    members |= {f"__{use}__": lambda stand_in, _other: stand_in for use in ("or", "ror", "getitem")}
+    return type("unavailable module", (), {**members, "__getattr__": attribute})()

@@ -1,0 +1,89 @@
+"""Tracks which step of a run the learner's code is in, and finds her lines in stacks and tracebacks.
+
+It also keeps the first *refusal*: the failure that results if her code does what a node cannot do, such as opening a
+file or sending to a node that does not exist. Coreto raises `Misuse` then, but a bare `except:` of hers could swallow
+that. So the refusal is noted here, and fails the run when her handler returns.
+
+This base class sets no limits, so it suits trusted programs. In a child process, `limits.Watchdog` takes its place.
+"""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
+from types import FrameType
+from typing import NoReturn
+
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.trace import Failure, Misuse, Step
+
+
+class Monitor:
+    """Follows the code of one file."""
+
+    def __init__(self, path: Path) -> None:
+        self.file_name = str(path.absolute())
+        """The file name in her stack frames. It is absolute, because the packaged program would look for a relative
+        path among its own files."""
+        self.schedule: Schedule | None = None
+        self.step: Step | None = None
+        """The running step, or else the last one. None while her file is loading."""
+        self.call_count = 0
+        """Handlers that were called in this run, including the running one."""
+        self.caches: dict[object, object] = {}
+        """The `functools` caches of the running node; see the module `caches`."""
+        self.refusal: Failure | None = None
+        self.is_tracing = False
+        """Whether each step records its lines."""
+        self.stop_at: tuple[int, Failure] | None = None
+        """A `call_count` and a failure. That call of a handler is not made, and fails in this way instead. So a run
+        that ended its process, for example with an endless loop, can be replayed up to that point for its diagram."""
+
+    def begin_run(self, schedule: Schedule) -> None:
+        self.schedule = schedule
+        self.call_count = 0
+
+    def note_refusal(self, misuse: Misuse) -> None:
+        """Keep the first refusal, with her line. Call this while her frame is still on the stack."""
+        if self.refusal is None:
+            lines = (frame.f_lineno for frame in self.frames_in(sys._getframe()))
+            self.refusal = Failure(misuse.rule, str(misuse), line=next(lines, None))
+
+    def refuse(self, rule: str, sentence: str) -> NoReturn:
+        misuse = Misuse(rule, sentence)
+        self.note_refusal(misuse)
+        raise misuse
+
+    def take_refusal(self) -> Failure | None:
+        refusal, self.refusal = self.refusal, None
+        return refusal
+
+    def frames_in(self, frame: FrameType | None) -> list[FrameType]:
+        """Return her frames of a stack, the innermost first."""
+        frames = []
+        while frame is not None:
+            if frame.f_code.co_filename == self.file_name:
+                frames.append(frame)
+            frame = frame.f_back
+        return frames
+
+    def line_of(self, error: BaseException) -> int | None:
+        """Return her innermost line that an exception has passed."""
+        frames = traceback.walk_tb(error.__traceback__)
+        lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
+        return lines[-1] if lines else None
+
+    def note_error(self, error: BaseException | None) -> None:
+        """Called with an exception that enters an `except` of hers, or leaves her code. Ctrl-C is raised again."""
+        if isinstance(error, KeyboardInterrupt):
+            raise error
+
+    def resting(self) -> AbstractContextManager[None]:
+        """Return a context in which the limits on time are suspended, for the debugger's prompt."""
+        return nullcontext()
+
+    def quit(self) -> NoReturn:
+        """End the test without a result, as after `q` in the debugger."""
+        raise KeyboardInterrupt

@@ -1,0 +1,253 @@
+"""The boundary between the learner's node and its simulated computer.
+
+It calls her handlers, and checks the arguments of her actions. The computer (`simulation`) gets only well-formed
+actions, and never touches her objects.
+
+A `Misuse` is an action that is not allowed, such as a message to a node that does not exist. The *monitor* belongs to
+her loaded file, so all nodes share it. It knows which handler is running, and keeps a `Misuse` that she has caught.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+import sys
+from collections.abc import Callable
+from functools import lru_cache, wraps
+from typing import Any, Concatenate, ParamSpec, Protocol
+
+import msgpack
+
+from coreto.exercises.node import Node
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.student_code.line_tracing import tracing_lines
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.trace import Failure, Misuse, Poll, Report, Send, SetTimer, Step, StepKind, Store
+from coreto.exercises.variables import describe, variables_of
+from coreto.texts import _
+
+PACKED_BYTES_MAX = 16_384
+"""Maximum size of a message, a report or a stored value."""
+LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
+"""The same in one of the `long_runs`, where a log has several times as many entries."""
+_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
+_PACKER = msgpack.Packer()
+
+
+class Computer(Protocol):
+    """Performs the actions of one node. A method may raise `Misuse`."""
+
+    def send(self, send: Send) -> None: ...
+
+    def set_timer(self, timer: SetTimer) -> None: ...
+
+    def cancel_timer(self, line: int, name: str) -> None: ...
+
+    def store(self, store: Store) -> None: ...
+
+    def load(self, name: str) -> bytes | None: ...
+
+    def now(self) -> float: ...
+
+    def report(self, report: Report) -> None: ...
+
+
+Arguments = ParamSpec("Arguments")
+
+
+def _action(
+    method: Callable[Concatenate[NodeDriver, Arguments], None],
+) -> Callable[Concatenate[NodeDriver, Arguments], None]:
+    """Decorate an action, so that the monitor records its `Misuse` before her code can catch that exception."""
+
+    @wraps(method)
+    def perform(driver: NodeDriver, /, *arguments: Arguments.args, **options: Arguments.kwargs) -> None:
+        try:
+            method(driver, *arguments, **options)
+        except Misuse as misuse:
+            driver.monitor.note_refusal(misuse)
+            raise
+
+    return perform
+
+
+class NodeDriver:
+    """Drives one node in one run. Each start or restart creates a new object of her class."""
+
+    def __init__(self, solution: Solution, computer: Computer, schedule: Schedule, node_id: int) -> None:
+        self.monitor = solution.monitor
+        self._solution = solution
+        self._computer = computer
+        self._schedule = schedule
+        self._id = node_id
+        self._bytes_max = LONG_PACKED_BYTES_MAX if schedule.is_long else PACKED_BYTES_MAX
+        self._node: Node | None = None
+        self._timer_labels: dict[object, str] = {}
+        """She may name a timer with any hashable object. The computer gets only this text for it, because a run is sent
+        to the parent process, which does not have her classes."""
+        self._timer_names: dict[str, object] = {}
+        """The reverse: her name for each label."""
+        self._caches: dict[object, object] = {}
+        """The contents of her `functools` caches for this node. They are in memory, so a crash empties them."""
+        self._last_time = 0.0
+        self._steps_at_this_time = 0
+        """How many earlier steps of this node had the time `_last_time`. It gives such steps different seeds."""
+
+    @property
+    def is_up(self) -> bool:
+        return self._node is not None
+
+    def handle(self, step: Step) -> Failure | None:
+        """Call the handler that belongs to the step. Return the failure of her code, if it has one."""
+        solution = self._solution
+        self._steps_at_this_time = self._steps_at_this_time + 1 if step.time == self._last_time else 0
+        self._last_time = step.time
+        monitor = self.monitor
+        monitor.step = step
+        monitor.caches = self._caches
+        monitor.call_count += 1
+        # `stop_at` is the number of a call and its failure. That call has ended its process before, as an endless loop
+        # does, so this replay reports the failure without making the call.
+        if monitor.stop_at is not None and monitor.stop_at[0] == monitor.call_count:
+            return monitor.stop_at[1]._replace(evidence=(step,))
+        # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
+        # fault, the steps that this fault did not affect still draw the same numbers.
+        seed = hash((self._schedule.seed, self._id, step.time, self._steps_at_this_time))
+        solution.generator.seed_later(seed)
+        if solution.uses_statistics:  # that module uses the real `random`, and not her copy
+            random.seed(seed)
+        try:
+            if monitor.is_tracing:
+                with tracing_lines(step, monitor.file_name):
+                    self._call_handler(step)
+            else:
+                self._call_handler(step)
+        except BaseException as error:
+            return solution.failure_of(error)._replace(evidence=(step,))
+        # The handler has returned, but it fails all the same if it has caught a `Misuse`.
+        refusal = monitor.take_refusal()
+        return refusal and refusal._replace(evidence=(step,))
+
+    def crash(self) -> None:
+        self._node = None
+        self._caches = {}
+
+    def variables(self) -> dict[str, str]:
+        return {} if self._node is None else variables_of(self._node)
+
+    def _call_handler(self, step: Step) -> None:
+        """Start the node if it is down. Otherwise `step.subject` is the message, the timer's label or the request, and
+        the `cause` of a message is the step that sent it."""
+        if self._node is None:
+            self._start()
+        elif step.kind is _MESSAGE:
+            assert step.cause is not None
+            self._node.on_message(step.cause.node, unpack(step.subject.packed))
+        elif step.kind is _TIMER:
+            self._node.on_timer(self._timer_names[step.subject])  # type: ignore[arg-type]  # as she gave it
+        elif type(step.subject) is Poll:  # flat, and too frequent for a deep copy
+            self._node.on_request(step.subject.copy())
+        else:
+            self._node.on_request(unpack(_PACKER.pack(step.subject)))  # a deep copy, which she may change
+
+    def _start(self) -> None:
+        node_class = self._solution.node_class
+        node = self._node = object.__new__(node_class)
+        node.id = self._id
+        node.peers = [other for other in self._schedule.nodes if other != self._id]
+        node._driver = self
+        node_class.__init__(node)  # called last, so that her own `__init__` can use `id` and `peers`
+        node.on_start()
+
+    # The actions of `Node`
+
+    @_action
+    def send(self, receiver: object, message: object) -> None:
+        if type(receiver) is not int or receiver not in self._schedule.nodes:
+            sentence = _(
+                "There is no node {receiver}. The nodes are the numbers 1 to {count}.",
+                receiver=describe(receiver),
+                count=self._schedule.node_count,
+            )
+            raise Misuse("receiver", sentence)
+        if not isinstance(message, dict):
+            raise Misuse("message", _("A message must be a dict, but this is {value}.", value=describe(message)))
+        self._computer.send(Send(_calling_line(), receiver, _pack(message, self._bytes_max)))
+
+    @_action
+    def set_timer(self, name: object, seconds: object) -> None:
+        if not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
+            sentence = _('A timer needs a name, and seconds that are not negative: self.set_timer("retry", 0.5).')
+            raise Misuse("timer", sentence)
+        plain_seconds = seconds if type(seconds) is int else float(seconds)
+        self._computer.set_timer(SetTimer(_calling_line(), self._label_of(name), plain_seconds))
+
+    @_action
+    def cancel_timer(self, name: object) -> None:
+        self._computer.cancel_timer(_calling_line(), self._label_of(name))
+
+    @_action
+    def store(self, values: dict[str, object]) -> None:
+        # `str.__str__` gives a plain string, even if she has passed a subclass of `str`.
+        packed_values = {str.__str__(name): _pack(value, self._bytes_max) for name, value in values.items()}
+        self._computer.store(Store(_calling_line(), list(packed_values), packed_values))
+
+    def load(self, name: str, default: object) -> object:
+        packed = self._computer.load(name)
+        return default if packed is None else unpack(packed)
+
+    def now(self) -> float:
+        return self._computer.now()
+
+    @_action
+    def report(self, result: dict[str, object]) -> None:
+        self._computer.report(Report(_calling_line(), unpack(_pack(result, self._bytes_max))))
+
+    def _label_of(self, name: object) -> str:
+        try:
+            label = self._timer_labels.get(name)
+        except TypeError:
+            sentence = _(
+                "The name of a timer must be a string, a number or a tuple, but this is {value}.", value=describe(name)
+            )
+            raise Misuse("timer", sentence) from None
+        if label is None:
+            label = describe(str.__str__(name) if isinstance(name, str) else name)
+            while label in self._timer_names:  # as for two objects of one class
+                label += "'"
+            self._timer_labels[name] = label
+        self._timer_names[label] = name
+        return label
+
+
+def unpack(packed: bytes) -> Any:  # noqa: ANN401 -- whatever was packed
+    return msgpack.unpackb(packed, strict_map_key=False)
+
+
+def _calling_line() -> int:
+    """Return the line of the learner's call. It reaches this function through `Node`, `_action` and `NodeDriver`."""
+    return sys._getframe(4).f_lineno
+
+
+@lru_cache(maxsize=1024)
+def _check_unpacking(packed: bytes) -> None:
+    """A tuple as the key of a dict can be packed, but not unpacked."""
+    unpack(packed)
+
+
+def _pack(value: object, bytes_max: int) -> bytes:
+    try:
+        packed: bytes = _PACKER.pack(value)
+        if len(packed) <= bytes_max:
+            _check_unpacking(packed)
+    except (TypeError, ValueError, OverflowError) as error:
+        sentence = _(
+            "A node can send, store and report only None, booleans, numbers, strings, bytes, and lists and dicts of "
+            "these. This value is something else ({reason}). Turn a set into a list with sorted().",
+            reason=error,
+        )
+        raise Misuse("packing", sentence) from None
+    if len(packed) > bytes_max:
+        sentence = _("This value takes {size} bytes, and the limit is {limit}.", size=len(packed), limit=bytes_max)
+        raise Misuse("size", sentence)
+    return packed

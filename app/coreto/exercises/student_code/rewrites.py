@@ -1,0 +1,69 @@
+"""The two changes that Coreto makes to the syntax tree of the learner's file before it runs the file.
+
+- `for x in items` becomes `for x in __ordered__(items)`. Python orders a set of objects by their addresses, so the same
+  seed would not always give the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's own
+  order, because the child process that runs her code has a fixed hash seed.
+- Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise her code could
+  swallow the `MemoryError` with which it meets the limit on memory.
+"""
+
+from __future__ import annotations
+
+import ast
+import dataclasses
+import sys
+from collections.abc import Callable, Iterator
+from enum import Enum
+
+from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.variables import describe
+
+_STABLE_TYPES: set[type] = {bool, int, float}
+"""Their values have the same hash in every process."""
+if not sys.flags.hash_randomization:
+    _STABLE_TYPES |= {str, bytes}
+if sys.version_info >= (3, 12):  # before, the hash of None is its address
+    _STABLE_TYPES.add(type(None))
+
+
+def rewrite(tree: ast.Module) -> None:
+    """Insert the calls of `inserted_functions`. Every line keeps its number."""
+    for node in list(ast.walk(tree)):
+        if isinstance(node, ast.For | ast.comprehension):
+            node.iter = _call("__ordered__", node.iter, node.iter)
+        elif isinstance(node, ast.ExceptHandler):
+            node.body.insert(0, ast.copy_location(ast.Expr(_call("__caught__", node.body[0])), node.body[0]))
+
+
+def inserted_functions(monitor: Monitor) -> dict[str, Callable[..., object]]:
+    return {"__ordered__": _in_repeatable_order, "__caught__": lambda: monitor.note_error(sys.exception())}
+
+
+def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
+    """Return the tree of a call of `function`, with the line and column of `location`."""
+    name = ast.copy_location(ast.Name(function, ast.Load()), location)
+    return ast.copy_location(ast.Call(name, list(arguments), []), location)
+
+
+def _in_repeatable_order(items: object) -> object:
+    if (type(items) is not set and type(items) is not frozenset) or all(map(_has_stable_hash, items)):
+        return items
+    return _in_step_with(iter(items), sorted(items, key=describe))
+
+
+def _in_step_with(own_iterator: Iterator[object], items: list[object]) -> Iterator[object]:
+    """Advance the set's own iterator too, so that it raises Python's error if the loop changes the set."""
+    for _own_item, item in zip(own_iterator, items, strict=False):
+        yield item
+
+
+def _has_stable_hash(value: object) -> bool:
+    if type(value) in _STABLE_TYPES:
+        return True
+    if isinstance(value, tuple | frozenset):
+        return all(map(_has_stable_hash, value))
+    if isinstance(value, Enum):
+        return str in _STABLE_TYPES  # the hash is that of its name or its value
+    if dataclasses.is_dataclass(value) and type(value).__hash__ is not object.__hash__:
+        return all(_has_stable_hash(getattr(value, field.name, None)) for field in dataclasses.fields(value))
+    return False

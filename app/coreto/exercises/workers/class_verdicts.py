@@ -1,0 +1,131 @@
+"""Judges the exercise files of a whole class, several at a time, for `coreto simulate FOLDER`.
+
+Each file has its own child process, so an endless loop or a crash in one stops no other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
+from coreto.exercises.trace import Failure, FailureError
+from coreto.exercises.workers.limits import TOO_SLOW, Limits
+from coreto.exercises.workers.worker_pool import WAKE_SECONDS, WorkerPool
+from coreto.exercises.workers.worker_process import PYTHON_ENDED
+from coreto.texts import _
+
+STEPS_PER_SEED = 150_000
+"""Calls of handlers that one file may use for each seed. The slowest of our own solutions needs about a fortieth."""
+SECONDS_PER_SEED = 18
+"""Processor time for each seed. It is so generous that only a file with very slow handlers meets this limit first."""
+SEEDS_MIN = 200
+"""A search of fewer seeds gets the limits of this many, because shrinking a failure takes work too."""
+NOT_JUDGED = "not-judged"
+"""The `Failure.rule` of a file that could not be read or run. Like `TOO_SLOW`, it says nothing about the algorithm."""
+
+
+class HandIn(NamedTuple):
+    """A student's file."""
+
+    name: str
+    source: str
+    problem: str = ""
+    """Why it cannot be read, if it cannot."""
+
+
+class Assignment(NamedTuple):
+    """What the teacher asks for. None stands for any exercise, and for all levels."""
+
+    seeds: range
+    exercise: str | None = None
+    level: int | None = None
+    exercise_file: ExerciseFile | None = None
+
+
+@dataclass
+class FileVerdict:
+    """The result of one file."""
+
+    name: str
+    exercise: str | None = None
+    level_count: int | None = None
+    """How many levels were to be tested."""
+    passed_levels: list[int] = field(default_factory=list)
+    failure: Failure | None = None
+    failed_level: int | None = None
+    failed_seed: int | None = None
+    messages: float | None = None
+    """The average number of messages that the nodes send in a run of level 1, if that level has passed."""
+    warnings: list[str] = field(default_factory=list)
+
+    @property
+    def result(self) -> str:
+        if self.failure is None:
+            return "passed"
+        return "no verdict" if self.failure.rule in (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, EXERCISE_MISTAKE) else "failed"
+
+
+def judge_class(
+    hand_ins: Sequence[HandIn], assignment: Assignment, jobs: int, on_verdict: Callable[[FileVerdict], None]
+) -> list[FileVerdict]:
+    """Return the verdicts in the order of the files."""
+    seed_count = max(assignment.seeds.stop - assignment.seeds.start, SEEDS_MIN)
+    limits = Limits(total_seconds=SECONDS_PER_SEED * seed_count, total_steps=STEPS_PER_SEED * seed_count)
+    futures: list[Future[FileVerdict]] = []
+    # At Ctrl-C, `cancellations` exits first and kills the child processes. Otherwise `threads` would wait for them.
+    with ThreadPoolExecutor(jobs, "class") as threads, ExitStack() as cancellations:
+        for hand_in in hand_ins:
+            pool = WorkerPool(Path(hand_in.name), hand_in.source, limits=limits, exercise_file=assignment.exercise_file)
+            cancellations.callback(pool.cancel)
+            futures.append(threads.submit(_judge_file, hand_in, assignment, pool))
+        running = set(futures)
+        while running:
+            done, running = wait(running, WAKE_SECONDS, FIRST_COMPLETED)
+            for future in done:
+                on_verdict(future.result())
+    return [future.result() for future in futures]
+
+
+def _judge_file(hand_in: HandIn, assignment: Assignment, pool: WorkerPool) -> FileVerdict:
+    verdict = FileVerdict(hand_in.name)
+    with pool:
+        try:
+            if hand_in.problem:
+                raise FailureError(Failure(NOT_JUDGED, hand_in.problem))
+            _test_levels(verdict, assignment, pool)
+        except FailureError as error:
+            verdict.failure = error.failure
+        except OSError as error:  # the student's code has broken its worker, or none could start
+            reason = str(error).strip().rpartition("\n")[2]
+            verdict.failure = Failure(NOT_JUDGED, _("Coreto could not run this file: {reason}", reason=reason))
+    return verdict
+
+
+def _test_levels(verdict: FileVerdict, assignment: Assignment, pool: WorkerPool) -> None:
+    exercise = pool.exercise
+    verdict.exercise = exercise.name
+    if assignment.exercise not in (None, exercise.name):
+        sentence = _("This file is for {name}, but {due} was due.", name=exercise.name, due=assignment.exercise)
+        raise FailureError(Failure("exercise", sentence))
+    levels = [level for level in range(1, len(exercise.levels) + 1) if assignment.level in (None, level)]
+    if not levels:
+        sentence = _("The exercise {name} has the levels 1 to {count}.", name=exercise.name, count=len(exercise.levels))
+        raise FailureError(Failure(NOT_JUDGED, sentence))
+    verdict.level_count = len(levels)
+    for level in levels:
+        if failed_run := pool.test_level(level, assignment.seeds):
+            verdict.failed_level = level
+            verdict.failed_seed = failed_run.schedule.seed
+            failure = failed_run.failure
+            if named_reports := [report for report in failure.reports if report]:
+                failure = failure._replace(line=named_reports[-1].line)
+            raise FailureError(failure._replace(evidence=(), reports=()))
+        verdict.passed_levels.append(level)
+        if level == 1:
+            verdict.messages = pool.count_messages()
+    verdict.warnings = pool.warnings()

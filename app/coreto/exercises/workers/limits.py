@@ -1,0 +1,287 @@
+"""Stops a learner's code that loops forever or uses too much memory, and names the line at which it did.
+
+Her code runs in the main thread of a child process (`worker`). The thread of `Watchdog` samples that thread's stack 20
+times a second. At a limit, it reports her line and ends the whole process, because she could catch an exception.
+
+The watchdog's thread cannot run during one long call into C, such as `sum(itertools.count())`. Two *backstops* work
+without Python:
+
+- The operating system refuses memory a little above the limit (Linux and Windows do).
+- The watchdog keeps resetting a timer. If that timer expires, `faulthandler` prints the stack and ends the process. The
+  timer counts processor time, but real time on Windows.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import math
+import os
+import signal
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import FrameType
+from typing import IO, NamedTuple, NoReturn
+
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.student_code.source_clues import line_of_loop
+from coreto.exercises.tasks.exercise_file import ExerciseFile
+from coreto.exercises.trace import Failure, Step
+from coreto.exercises.workers.process_memory import limit_memory, peak_memory
+from coreto.texts import _
+
+MIB = 1 << 20
+SPARE_MIB = 384
+"""The operating system's limit on memory is this much higher than the watchdog's. It also counts memory that is only
+reserved, and the watchdog needs some to write its report."""
+SAMPLE_SECONDS = 0.05
+GROWTH_MIB = 4
+"""If memory grows by more than this between two samples, the kernel's time in between does not count as her time.
+Otherwise, where allocating is slow, a list that grows without end would be reported as an endless loop."""
+BACKSTOP_SECONDS = 3.0 if sys.platform == "win32" else 0.5
+"""The backstop's timer is this much longer than the limit of a handler, so that the watchdog normally comes first."""
+WAITING_SECONDS_MAX = 180
+"""Real seconds for which one handler may block without using the processor. This applies only if `Limits.total_seconds`
+is set, as it is when a whole class is judged."""
+EXERCISE_RUN_SECONDS = 30
+"""Processor time for all calls of a teacher's code in one run. Each call has the limit of a handler."""
+QUIT_STATUS = 130
+"""The exit status of a worker that ends without a result, for example after `q` in the debugger."""
+TOO_SLOW = "too-slow"
+"""The `Failure.rule` of a file that has used up `Limits.total_seconds` or `total_steps`. It neither passes nor
+fails."""
+
+
+class Limits(NamedTuple):
+    """What her code may use. A handler of our own solutions takes less than a millisecond."""
+
+    handler_seconds: float = 3.0
+    memory_mib: int = 1024
+    total_seconds: float = float("inf")
+    """Processor time of one process. Since that depends on the computer, `total_steps` should end a search first."""
+    total_steps: float = float("inf")
+    """Calls of her handlers in one process."""
+
+    def time_failure(self, line: int | None) -> Failure:
+        sentence = _(
+            "Your code ran here for more than {seconds} s without returning. Does this loop end? A handler cannot "
+            "wait: no message arrives and no time passes until it returns. Set a timer instead.",
+            seconds=f"{self.handler_seconds:g}",
+        )
+        return Failure("endless-loop", sentence, line=line)
+
+    def memory_failure(self, line: int | None) -> Failure:
+        sentence = _(
+            "Your code needs more than {size} MiB of memory here. Does a list or a text grow without end?",
+            size=self.memory_mib,
+        )
+        return Failure("memory", sentence, line=line)
+
+    def total_failure(self) -> Failure:
+        sentence = _(
+            "No verdict after {seconds} s of processor time. Test this file alone.", seconds=f"{self.total_seconds:g}"
+        )
+        return Failure(TOO_SLOW, sentence)
+
+    def work_failure(self) -> Failure:
+        sentence = _(
+            "No verdict after {count} calls of the handlers. Is a timer very short? Test this file alone.",
+            count=int(self.total_steps),
+        )
+        return Failure(TOO_SLOW, sentence)
+
+    def waiting_failure(self) -> Failure:
+        sentence = _("No verdict: a handler has not returned for {seconds} s.", seconds=WAITING_SECONDS_MAX)
+        return Failure(TOO_SLOW, sentence)
+
+
+class Watchdog(Monitor):
+    """Enforces the limits on this whole process."""
+
+    def __init__(
+        self,
+        path: Path,
+        source: str,
+        limits: Limits,
+        report: Callable[[Failure], None],
+        exercise_file: ExerciseFile | None = None,
+    ) -> None:
+        """`report` gets the failure just before the process ends."""
+        super().__init__(path)
+        self._source = source
+        self._limits = limits
+        self._report = report
+        self._exercise_file = exercise_file
+        self._exercise_seconds = 0.0
+        """The time that the teacher's code has used in this run, estimated from the samples."""
+        self._exercise_call: FrameType | None = None
+        self._exercise_call_seconds = 0.0
+        """The outermost frame of her last sampled call, and that call's share of the time."""
+        self._sampled_at = time.process_time()
+        self._is_parent_alive = _parent_probe()
+        self._step_count = 0
+        """Handlers that were called in all finished runs."""
+        self._ending = threading.Lock()
+        """Both threads may call `_end`. The lock lets only the first one report."""
+        self._is_resting = False
+        """True while she is at the debugger's prompt, where no time counts."""
+        self._watched_step: Step | None = None
+        self._watched_since = 0.0
+        """The processor time at which `_watched_step` was first sampled."""
+        self._memory = 0
+        self._system_seconds = 0.0
+        """The peak memory in bytes, and the kernel's processor time, at the previous sample."""
+        self._sample_count = 0
+        """How many samples in a row have found her code in `_watched_step`."""
+        self._lines_by_frame: dict[FrameType, set[int]] = {}
+        """Her frames that were on the stack in every recent sample, innermost first, and the lines seen in each."""
+
+    def start(self, stack_file: IO[bytes]) -> None:
+        """`stack_file` receives the stack if the process crashes, or the timer ends it."""
+        self._stack_file = stack_file
+        faulthandler.enable(stack_file)
+        # SIGPROF comes when the backstop's timer expires. `faulthandler` prints the stack, and `chain` then passes the
+        # signal to its default action, which ends the process.
+        if sys.platform != "win32":
+            signal.signal(signal.SIGPROF, signal.SIG_DFL)
+            faulthandler.register(signal.SIGPROF, stack_file, chain=True)
+        self._reset_backstop()
+        threading.Thread(target=self._watch, name="watchdog", daemon=True).start()  # noqa: TID251 -- ends the process
+        limit_memory((self._limits.memory_mib + SPARE_MIB) * MIB)
+
+    def begin_run(self, schedule: Schedule) -> None:
+        # `call_count`, from `Monitor`, still has the handler calls of the previous run.
+        self._step_count += self.call_count
+        if self._step_count > self._limits.total_steps:
+            self._end(self._limits.work_failure())
+        self._exercise_seconds = 0.0
+        super().begin_run(schedule)
+
+    def note_error(self, error: BaseException | None) -> None:
+        if isinstance(error, MemoryError):
+            self._end(self._limits.memory_failure(self.line_of(error)))
+
+    @contextmanager
+    def resting(self) -> Iterator[None]:
+        self._is_resting = True
+        try:
+            yield
+        finally:
+            self._restart_count(self.step)
+            self._is_resting = False
+
+    def quit(self) -> NoReturn:
+        os._exit(QUIT_STATUS)
+
+    def _watch(self) -> None:
+        while self._is_parent_alive():
+            time.sleep(SAMPLE_SECONDS)
+            with suppress(MemoryError):  # her code will get a MemoryError too, and `note_error` reports that
+                self._reset_backstop()
+                self._sample()
+        self.quit()
+
+    def _sample(self) -> None:
+        """Take one sample of the memory and of the main thread's stack, and end the process if a limit is exceeded."""
+        memory, system_seconds = peak_memory(), os.times().system
+        if memory > self._memory + GROWTH_MIB * MIB:
+            self._watched_since += system_seconds - self._system_seconds
+        self._memory, self._system_seconds = memory, system_seconds
+        # From `Monitor`: `step` is the latest call of a handler, and `frames_in` keeps only the frames of her file,
+        # innermost first. So no frames means that none of her code is running.
+        step = self.step
+        innermost_frame = sys._current_frames().get(threading.main_thread().ident or 0)
+        if self._exercise_file is not None:
+            self._sample_exercise(self._exercise_file, innermost_frame)
+        frames = self.frames_in(innermost_frame)
+        if frames and memory > self._limits.memory_mib * MIB:
+            self._end(self._limits.memory_failure(frames[0].f_lineno))
+        if time.process_time() > self._limits.total_seconds:
+            self._end(self._limits.total_failure())
+        if math.isfinite(self._limits.total_seconds) and self._sample_count * SAMPLE_SECONDS > WAITING_SECONDS_MAX:
+            self._end(self._limits.waiting_failure())
+        # A handler's time counts from the first of an unbroken series of samples that find her code in the same step.
+        if self._is_resting or not frames or step is not self._watched_step or not self._sample_count:
+            self._restart_count(step)
+        if frames:
+            self._sample_count += 1
+            self._check_time(frames)
+
+    def _sample_exercise(self, file: ExerciseFile, innermost_frame: FrameType | None) -> None:
+        """End the process if the teacher's code is running, and has exceeded a limit."""
+        previous_time, self._sampled_at = self._sampled_at, time.process_time()
+        stack = traceback.walk_stack(innermost_frame)
+        frames = [frame for frame, _line in stack if frame.f_code.co_filename == file.file_name]
+        if not frames:
+            return
+        line = frames[0].f_lineno or frames[0].f_code.co_firstlineno
+        if self._memory > self._limits.memory_mib * MIB:
+            self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
+        # Code that waits uses no processor time, but must reach the limit after `WAITING_SECONDS_MAX` too.
+        seconds_min = self._limits.handler_seconds * SAMPLE_SECONDS / WAITING_SECONDS_MAX
+        seconds = max(self._sampled_at - previous_time, seconds_min)
+        if frames[-1] is not self._exercise_call:
+            self._exercise_call, self._exercise_call_seconds = frames[-1], 0.0
+        self._exercise_call_seconds += seconds
+        self._exercise_seconds += seconds
+        if self._exercise_seconds > EXERCISE_RUN_SECONDS:
+            self._end(file.time_mistake(EXERCISE_RUN_SECONDS, line))
+        if self._exercise_call_seconds > self._limits.handler_seconds:
+            self._end(file.time_mistake(self._limits.handler_seconds, line_of_loop(file.source, {line})))
+
+    def _restart_count(self, step: Step | None) -> None:
+        self._watched_step = step
+        self._watched_since = time.process_time()
+        self._sample_count = 0
+        self._lines_by_frame = {}
+
+    def _check_time(self, frames: list[FrameType]) -> None:
+        """End the process if the handler has run for too long, and name the line of its loop.
+
+        The loop is in the innermost frame that stays on the stack; functions that it calls come and go.
+        """
+        limit = self._limits.handler_seconds
+        seconds = time.process_time() - self._watched_since
+        # Forget the samples of the first third of the limit: the handler may finish other loops before the endless one.
+        earlier = self._lines_by_frame if seconds > limit / 3 else {}
+        lasting_frames = [frame for frame in frames if frame in earlier] or frames
+        self._lines_by_frame = {frame: earlier.get(frame, set()) | {frame.f_lineno} for frame in lasting_frames}
+        if seconds > limit:
+            frame, lines = next(iter(self._lines_by_frame.items()))
+            lines = set(filter(None, lines)) or {frame.f_code.co_firstlineno}  # the jump of a loop may have no line
+            # Python names the hidden argument of a comprehension's or generator expression's frame ".0".
+            is_comprehension = frame.f_code.co_varnames[:1] == (".0",)
+            self._end(self._limits.time_failure(min(lines) if is_comprehension else line_of_loop(self._source, lines)))
+
+    def _reset_backstop(self) -> None:
+        seconds = self._limits.handler_seconds + BACKSTOP_SECONDS
+        if sys.platform != "win32":
+            signal.setitimer(signal.ITIMER_PROF, 0 if self._is_resting else seconds)
+        elif self._is_resting:
+            faulthandler.cancel_dump_traceback_later()
+        else:
+            faulthandler.dump_traceback_later(seconds, exit=True, file=self._stack_file)
+
+    def _end(self, failure: Failure) -> NoReturn:
+        with self._ending:
+            # `refusal` is set if her code did what a node cannot do, and got a `Misuse` for it. If her loop keeps
+            # catching that exception, it is the real cause.
+            self._report(self.refusal or failure)
+            os._exit(1)
+
+
+def _parent_probe() -> Callable[[], bool]:
+    """Return a function that says whether the parent still runs. On Windows, `getppid` outlives the parent."""
+    parent = os.getppid()
+    if sys.platform == "win32":
+        import _winapi
+
+        with suppress(OSError):  # then the end of the task pipe still ends us, after the running task
+            handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, parent)
+            return lambda: _winapi.WaitForSingleObject(handle, 0) == _winapi.WAIT_TIMEOUT
+    return lambda: os.getppid() == parent

@@ -1,0 +1,144 @@
+"""A child process that runs the learner's code, so that her endless loop or crash cannot take Coreto down.
+
+The parent (`worker_process`) sends one pickled *task* at a time: a method of `Search`, and its arguments. The reply is
+that method's result, or else `Refused`, `Stopped` or `Crashed`.
+
+Tasks arrive on a pipe of their own, and replies leave as lines of standard error that begin with `REPLY_MARK`. So
+standard input and output are free for the debugger, and the stack that Python prints at a crash reaches the parent too.
+"""
+
+from __future__ import annotations
+
+import base64
+import io
+import os
+import pickle
+import signal
+import sys
+import traceback
+from pathlib import Path
+from typing import IO, Any, NamedTuple, TextIO
+
+from coreto.exercises.engine.simulation import collect_garbage_less_often
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.search import Search
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.student_code.source_files import other_language_sentence
+from coreto.exercises.tasks.exercise_file import ExerciseFile
+from coreto.exercises.trace import Failure, FailureError
+from coreto.exercises.workers.limits import Limits, Watchdog
+from coreto.texts import _, activate
+
+REPLY_MARK = b"reply "
+
+
+class Setup(NamedTuple):
+    """The first message to a worker. Each later one is a method of `Search`, and its arguments."""
+
+    path: Path
+    source: str
+    limits: Limits
+    language: str
+    terminal_encoding: str | None = None
+    """Set only for the worker in which her `print` and `breakpoint` work. The others have no terminal."""
+    exercise_file: ExerciseFile | None = None
+
+
+class Refused(NamedTuple):
+    """The reply of a task that raised `FailureError`."""
+
+    failure: Failure
+
+
+class Stopped(NamedTuple):
+    """The last reply of a worker whose limit on time or memory was exceeded.
+
+    With the schedule and the number of the handler's call, another worker can replay the run up to that call.
+    """
+
+    failure: Failure
+    schedule: Schedule | None = None
+    call_count: int = 0
+
+
+class Crashed(NamedTuple):
+    """The last reply of a worker in which Coreto's own code has failed."""
+
+    stack: str
+
+
+def main() -> None:
+    """Serve the tasks on the pipe whose number is the program's argument."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the terminal sends Ctrl-C to the parent too, which ends us
+    # Keep the real standard error for the replies, so that nothing else that is written to descriptor 2 mixes in.
+    replies = os.fdopen(os.dup(2), "wb")
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 2)
+    try:
+        _serve(_open_tasks(int(sys.argv[1])), replies)
+    except EOFError:  # the parent has closed the pipe
+        pass
+    except Exception:
+        _reply(replies, Crashed(traceback.format_exc()))
+    os._exit(0)  # a normal exit would run her `__del__` methods, which might hang
+
+
+def read_reply(line: bytes) -> Any:  # noqa: ANN401 -- whatever the task returns
+    return pickle.loads(base64.b64decode(line.removeprefix(REPLY_MARK)))
+
+
+def _serve(tasks: IO[bytes], replies: IO[bytes]) -> None:
+    setup: Setup = pickle.load(tasks)
+    activate(setup.language)
+    collect_garbage_less_often()
+
+    def report_limit(failure: Failure) -> None:
+        _reply(replies, Stopped(failure, watchdog.schedule, watchdog.call_count))
+
+    watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit, setup.exercise_file)
+    watchdog.start(replies)
+    search = None
+    while True:
+        method, arguments = pickle.load(tasks)
+        try:
+            search = search or Search(_load_solution(setup, watchdog), setup.exercise_file)
+            _reply(replies, method(search, *arguments))
+        except FailureError as error:
+            _reply(replies, Refused(error.failure))
+        except MemoryError as error:  # her objects fill the memory, although the error came in Coreto's code
+            watchdog.note_error(error)
+
+
+def _load_solution(setup: Setup, watchdog: Watchdog) -> Solution:
+    """If the file was never meant as a solution in Python, say that instead of Python's error."""
+    try:
+        return Solution(setup.path, setup.source, watchdog, _terminal(setup.terminal_encoding))
+    except FailureError as error:
+        sentence = other_language_sentence([setup.path])
+        if error.failure.rule == "class" and ExerciseFile(setup.path, setup.source).seems_exercise:
+            sentence = _("This is an exercise, not a solution. `coreto learn FILE` writes its starter.")
+        if sentence is None:
+            raise
+        raise FailureError(Failure(error.failure.rule, sentence)) from None
+
+
+def _reply(replies: IO[bytes], reply: object) -> None:
+    replies.write(b"\n" + REPLY_MARK + base64.b64encode(pickle.dumps(reply)) + b"\n")
+    replies.flush()
+
+
+def _open_tasks(number: int) -> IO[bytes]:
+    if sys.platform == "win32":
+        import msvcrt
+
+        number = msvcrt.open_osfhandle(number, os.O_RDONLY)
+    return os.fdopen(number, "rb")
+
+
+def _terminal(encoding: str | None) -> TextIO | None:
+    if encoding is None:
+        return None
+    for stream in (sys.stdin, sys.stdout):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(encoding=encoding, errors="backslashreplace")
+    sys.stdin = sys.stdin or io.StringIO()
+    return sys.stdout or io.StringIO()

@@ -1,0 +1,241 @@
+"""Tests the learner's file in child processes (*workers*), each of which takes the next seed that is waiting.
+
+A *task* is one call of a method of `Search` in a worker. The result of a seed depends on no other seed, and results are
+read in the order of the seeds. So the verdict is the same with any number of workers.
+
+    with WorkerPool(path, source, jobs=2) as pool:
+        failed_run = pool.test_level(1, range(200))
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from collections import deque
+from collections.abc import Callable, Generator, Iterator
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
+from contextlib import closing, contextmanager, suppress
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Self, TextIO, TypeVar
+
+from coreto.exercises.catalogue import Exercise
+from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.search import REPEATED_SEEDS, Search, SeedResult, shortest_failure
+from coreto.exercises.shrinking import FailedRun
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
+from coreto.exercises.trace import FailureError, Run
+from coreto.exercises.workers.limits import MIB, TOO_SLOW, Limits
+from coreto.exercises.workers.process_memory import physical_memory
+from coreto.exercises.workers.worker import Setup, Stopped
+from coreto.exercises.workers.worker_process import LimitError, WorkerProcess
+from coreto.texts import language
+
+SEEDS_AHEAD = 4
+"""This many seeds for each worker are submitted in advance, so that one slow seed leaves no core idle."""
+WAKE_SECONDS = 0.2
+"""A long wait is split into waits of this length, because on Windows Ctrl-C does not interrupt one."""
+DEFAULT_LIMITS = Limits()
+
+Result = TypeVar("Result")
+
+
+def default_jobs() -> int:
+    """Return the number of cores, or fewer if the memory is too small. Each worker counts with one and a half times its
+    memory limit."""
+    cores = os.cpu_count() or 1
+    if sys.platform == "linux":
+        cores = len(os.sched_getaffinity(0))
+    return max(min(cores, physical_memory() // (DEFAULT_LIMITS.memory_mib * MIB * 3 // 2)), 1)
+
+
+def result_of(future: Future[Result]) -> Result:
+    """Like `future.result()`, but Ctrl-C interrupts it on Windows too (see `WAKE_SECONDS`)."""
+    while not future.done():
+        wait([future], WAKE_SECONDS)
+    return future.result()
+
+
+class WorkerPool:
+    """Its methods raise `FailureError` if the file cannot be judged. Workers start when they are needed."""
+
+    def __init__(
+        self,
+        path: Path,
+        source: str,
+        jobs: int = 1,
+        limits: Limits = DEFAULT_LIMITS,
+        exercise_file: ExerciseFile | None = None,
+    ) -> None:
+        self._setup = Setup(path, source, limits, language(), exercise_file=exercise_file)
+        self._jobs = jobs
+        self._threads = ThreadPoolExecutor(jobs, "exercise")
+        """Each task occupies one of these threads, which passes it to a worker and waits for the result."""
+        self._lock = threading.Lock()
+        self._idle_workers: list[WorkerProcess] = []
+        self._busy_workers: set[WorkerProcess] = set()
+        self._debugged_worker: WorkerProcess | None = None
+        self._generation = 0
+        """Each task carries the value that this had when it was submitted. `_give_up_tasks` increments it, so older
+        tasks that are still queued cancel themselves, and the killed workers of running ones are not reused."""
+        self._is_cancelled = False
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.cancel()
+        self._threads.shutdown()
+        for worker in filter(None, [*self._idle_workers, self._debugged_worker]):
+            worker.close()
+
+    def cancel(self) -> None:
+        """Let running and later calls raise `CancelledError`. Any thread may call this."""
+        self._is_cancelled = True
+        self._give_up_tasks()
+        if self._debugged_worker is not None:
+            self._debugged_worker.kill()
+
+    @cached_property
+    def exercise(self) -> Exercise:
+        """The exercise that the learner's file solves. A worker must load the file to find that out."""
+        exercise: Exercise = result_of(self._submit(Search.exercise_for_parent))
+        return exercise
+
+    def draw_schedule(self, level: int, seed: int) -> Schedule:
+        schedule: Schedule = result_of(self._submit(Search.draw_schedule, level, seed))
+        return schedule
+
+    def passes_first_seeds(self) -> bool:
+        return bool(result_of(self._submit(Search.passes_first_seeds)))
+
+    def warnings(self) -> list[str]:
+        """Return the judge's remarks on a solution that has passed. Their run never changes the verdict."""
+        try:
+            return list(result_of(self._submit(Search.warnings)))
+        except FailureError:
+            return []
+
+    def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
+        """Return the shortest failure that was found, or None if all seeds pass."""
+        with closing(self._results(level, seeds, on_seed)) as results:
+            return shortest_failure(results)
+
+    def count_messages(self) -> float:
+        """Return the average number of messages in a run without faults."""
+        average: float = result_of(self._submit(Search.count_messages))
+        return average
+
+    def debug(self, schedule: Schedule, terminal: TextIO) -> FailedRun | None:
+        """Run a schedule with her `print` and `breakpoint` working. Raise `KeyboardInterrupt` if she quits."""
+        terminal.flush()
+        # Keep one worker for all levels. If her debugger commands come from a pipe, this worker may have buffered later
+        # ones already, and a new worker would never see them.
+        if self._debugged_worker is None:
+            setup = self._setup._replace(terminal_encoding=terminal.encoding or "utf-8")
+            self._debugged_worker = WorkerProcess(setup, _descriptor_of(terminal))
+        try:
+            with _terminal_restored():
+                failed_run: FailedRun | None = result_of(
+                    self._threads.submit(self._debugged_worker.call, Search.inspect, schedule)
+                )
+        except LimitError as error:
+            return self._replay(error.stopped, schedule)
+        return failed_run
+
+    def _results(self, level: int, seeds: range, on_seed: Callable[[int], None] | None) -> Generator[SeedResult]:
+        """Yield each seed with its failed run or None, in order. Stop after a seed that exceeds a limit."""
+        futures: deque[Future[FailedRun | None]] = deque()
+        next_seed = seeds.start
+        try:
+            for seed in seeds:
+                if on_seed is not None:
+                    on_seed(seed)
+                # Most wrong solutions fail with the first seed. Test that one alone, so that only one process must
+                # start.
+                window = 1 if seed == seeds.start else self._jobs * SEEDS_AHEAD
+                while len(futures) < window and next_seed < seeds.stop:
+                    # The first seeds run twice, to check that her code behaves the same each time.
+                    is_repeated = next_seed < seeds.start + REPEATED_SEEDS
+                    futures.append(self._submit(Search.test_seed, level, next_seed, is_repeated))
+                    next_seed += 1
+                try:
+                    failed_run = result_of(futures.popleft())
+                except LimitError as error:
+                    self._give_up_tasks()
+                    yield seed, self._replay(error.stopped, self.exercise.draw_schedule(level, seed))
+                    return
+                yield seed, failed_run
+        finally:
+            if futures:  # the caller has stopped reading, so the seeds submitted in advance are not needed
+                self._give_up_tasks()
+
+    def _replay(self, stopped: Stopped, seed_schedule: Schedule) -> FailedRun:
+        """Return the run up to the handler that exceeded a limit, by repeating it in another worker.
+
+        A worker that died without a reply has not said which schedule it ran. The result then has no steps, and
+        `seed_schedule` only serves to name the seed.
+        """
+        # The file gets no verdict, so there is no failed run to show.
+        if stopped.failure.rule in (TOO_SLOW, EXERCISE_MISTAKE):
+            raise FailureError(stopped.failure)
+        if stopped.schedule is not None:
+            with suppress(FailureError):
+                failed_run: FailedRun | None = result_of(self._submit(Search.replay, *stopped))
+                if failed_run is not None:
+                    return failed_run
+        return FailedRun(stopped.schedule or seed_schedule, Run([], stopped.failure), stopped.failure)
+
+    def _submit(self, method: Callable[..., Any], *arguments: object) -> Future[Any]:
+        return self._threads.submit(self._call, self._generation, method, *arguments)
+
+    def _call(self, task_generation: int, method: Callable[..., Any], *arguments: object) -> object:
+        with self._lock:
+            if self._is_cancelled or task_generation != self._generation:
+                raise CancelledError
+            worker = self._idle_workers.pop() if self._idle_workers else WorkerProcess(self._setup)
+            self._busy_workers.add(worker)
+        is_reusable = False
+        try:
+            result = worker.call(method, *arguments)
+            is_reusable = True
+            return result
+        finally:
+            with self._lock:
+                self._busy_workers.remove(worker)
+                if is_reusable and task_generation == self._generation:
+                    self._idle_workers.append(worker)
+                else:
+                    worker.close()
+
+    def _give_up_tasks(self) -> None:
+        """Cancel all tasks that were submitted so far. Later ones run normally."""
+        with self._lock:
+            self._generation += 1
+            for worker in self._busy_workers:
+                worker.kill()
+
+
+def _descriptor_of(stream: TextIO) -> int:
+    try:
+        return stream.fileno()
+    except OSError:  # another program has called `main`, and replaced the stream
+        return 2  # standard error
+
+
+@contextmanager
+def _terminal_restored() -> Iterator[None]:
+    """Restore the terminal's settings afterwards. A debugger that is killed while it edits a line leaves echo off."""
+    if sys.platform == "win32" or not os.isatty(0):
+        yield
+        return
+    import termios
+
+    attributes = termios.tcgetattr(0)
+    try:
+        yield
+    finally:
+        with suppress(termios.error):
+            if termios.tcgetattr(0) != attributes:  # only if needed: setting them stops a background job
+                termios.tcsetattr(0, termios.TCSANOW, attributes)

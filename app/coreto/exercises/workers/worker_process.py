@@ -1,0 +1,160 @@
+"""The parent's side of one child process that runs the learner's code (`worker`).
+
+It starts the process, sends it tasks, and turns its unexpected end into a failure that names her line.
+
+The worker needs a fixed hash seed, so that Python orders a set of strings in the same way in every run. Normally
+PYTHONHASHSEED sets that. The packaged program ignores this variable, and cannot have a fixed seed built in: its servers
+need a secret one, or a client could send keys whose hashes collide. So it contains a second executable,
+`PACKAGED_NAME`, with a fixed seed (build/coreto.spec).
+"""
+
+from __future__ import annotations
+
+import os
+import pickle
+import re
+import signal
+import subprocess
+import sys
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from coreto.exercises.trace import Failure, FailureError
+from coreto.exercises.workers.limits import QUIT_STATUS
+from coreto.exercises.workers.worker import REPLY_MARK, Crashed, Refused, Setup, Stopped, read_reply
+from coreto.texts import _
+
+PACKAGED_NAME = "coreto-exercise"
+PYTHON_ENDED = "python-ended"
+"""The `Failure.rule` of a worker that crashed or was killed. The cause may lie outside her code."""
+OUTPUT_LINES_MAX = 400
+"""How many of a dying worker's last lines are kept. Its dump of the stacks has up to 100 frames for each thread."""
+
+
+class LimitError(FailureError):
+    """Raised if her code has ended its worker."""
+
+    def __init__(self, stopped: Stopped) -> None:
+        super().__init__(stopped.failure)
+        self.stopped = stopped
+
+
+class WorkerProcess:
+    """One thread at a time may give it tasks. Any thread may kill it."""
+
+    def __init__(self, setup: Setup, terminal: int | None = None) -> None:
+        """`terminal` is the descriptor for her output. With it, the worker also shares our standard input."""
+        self._setup = setup
+        reading_end, writing_end = os.pipe()
+        self._tasks = os.fdopen(writing_end, "wb")
+        try:
+            self._process = _start(reading_end, terminal)
+        finally:
+            os.close(reading_end)
+        self._has_setup = False
+
+    def call(self, method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401 -- what the method returns
+        """Call a method of `Search` in the worker, and return its result.
+
+        Raise `FailureError` if the method does, or `KeyboardInterrupt` if she quits the debugger.
+        """
+        with suppress(OSError):
+            # If the worker has died, these writes fail, and `_receive` finds out why.
+            if not self._has_setup:
+                self._has_setup = True
+                pickle.dump(self._setup, self._tasks)
+            pickle.dump((method, arguments), self._tasks)
+            self._tasks.flush()
+        reply = self._receive()
+        if isinstance(reply, Refused):
+            raise FailureError(reply.failure)
+        if isinstance(reply, Stopped):
+            raise LimitError(reply)
+        if isinstance(reply, Crashed):
+            raise ChildProcessError(reply.stack)
+        return reply
+
+    def kill(self) -> None:
+        self._process.kill()
+
+    def close(self) -> None:
+        """No other thread may be in `call`."""
+        with suppress(OSError):
+            self._tasks.close()
+        with self._process:
+            self.kill()
+
+    def _receive(self) -> object:
+        assert self._process.stderr is not None
+        output: deque[bytes] = deque(maxlen=OUTPUT_LINES_MAX)
+        for line in self._process.stderr:
+            if line.startswith(REPLY_MARK) and line.endswith(b"\n"):
+                return read_reply(line)
+            output.append(line)
+        return self._explain_end(self._process.wait(), b"".join(output).decode("ascii", "replace"))
+
+    def _explain_end(self, status: int, output: str) -> Stopped | Crashed:
+        """Explain why the worker ended without a reply, from its exit status and its standard error."""
+        if status == QUIT_STATUS and self._setup.terminal_encoding is not None:
+            raise KeyboardInterrupt
+        if "Traceback (most recent call last)" in output:  # the worker failed to start
+            return Crashed(output)
+        if sys.platform == "win32":
+            has_timed_out = "Timeout (" in output
+        else:
+            has_timed_out = status == -signal.SIGPROF
+        limits, file = self._setup.limits, self._setup.exercise_file
+        sentence = _("Python ended with status {status} while it ran your code.", status=status)
+        if file is not None and (line := _line_in_stack(file.path, output)):
+            return Stopped(
+                file.time_mistake(limits.handler_seconds, line) if has_timed_out else file.mistake(sentence, line)
+            )
+        line = _line_in_stack(self._setup.path, output)
+        if has_timed_out:
+            return Stopped(limits.time_failure(line))
+        return Stopped(Failure(PYTHON_ENDED, sentence, line=line))
+
+
+def _line_in_stack(path: Path, output: str) -> int | None:
+    """`faulthandler` prints the stack, innermost frame first, if Python crashes or the timer of `limits` expires."""
+    file_name = str(path.absolute()).encode("ascii", "backslashreplace").decode()
+    frame = re.search(rf'File "{re.escape(file_name)}", line (\d+)', output)
+    return int(frame[1]) if frame else None
+
+
+def _start(tasks: int, terminal: int | None) -> subprocess.Popen[bytes]:
+    options: dict[str, Any] = {"pass_fds": [tasks]}
+    if sys.platform == "win32":
+        import msvcrt
+
+        tasks = msvcrt.get_osfhandle(tasks)
+        os.set_handle_inheritable(tasks, True)
+        options = {"startupinfo": subprocess.STARTUPINFO(lpAttributeList={"handle_list": [tasks]})}
+    command, variables = _program()
+    return subprocess.Popen(
+        [*command, str(tasks)],
+        env={**os.environ, **variables},
+        stdin=subprocess.DEVNULL if terminal is None else None,
+        stdout=subprocess.DEVNULL if terminal is None else terminal,
+        stderr=subprocess.PIPE,
+        **options,
+    )
+
+
+def _program() -> tuple[list[str], dict[str, str]]:
+    """Return the command that starts a worker, and the variables that it needs."""
+    if folder := getattr(sys, "_MEIPASS", None):  # the packaged program's folder, set by PyInstaller
+        name = f"{PACKAGED_NAME}.exe" if sys.platform == "win32" else PACKAGED_NAME
+        return [str(Path(folder, name))], {"PYINSTALLER_RESET_ENVIRONMENT": "1"}
+    variables = {"PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""}  # her `assert` must run
+    python = sys.executable
+    if sys.platform == "win32":  # in a virtual environment, python.exe only starts the process that we must kill
+        python = getattr(sys, "_base_executable", python)
+        variables["__PYVENV_LAUNCHER__"] = sys.executable
+    # -P keeps the current folder off the import path, where her own random.py would replace Python's. It is left out
+    # only if that folder is the one from which `coreto` itself is imported.
+    is_beside_source = Path("coreto").resolve() == Path(__file__).resolve().parents[2]
+    return [python, *([] if is_beside_source else ["-P"]), "-m", "coreto.exercises"], variables
