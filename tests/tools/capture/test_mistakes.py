@@ -140,6 +140,16 @@ def test_crash_comes_before_the_refusals_that_it_causes():
     assert [found.code for found in tap.summary().findings] == ["exited", "refused"]
 
 
+def test_refusal_names_the_containers_that_had_the_addresses_at_the_time():
+    wire, tap = System().wire, Tap(names=NAMES | {NEW: "novo"})
+    refuse(wire, ALFA, NEW, 7000, 11)
+    tap.feed(pcap(wire.packets))
+    tap.name(ALFA, "novo")
+    tap.name(NEW, NAMES[ALFA])
+    tap.finish()
+    assert [(found.code, found.names) for found in tap.summary().findings] == [("refused", (NAMES[ALFA], "novo"))]
+
+
 def test_broker_without_a_server():
     wire = Wire()
     wire.connect(ANA, "REQ", BROKER, "ROUTER")[0].send(b"", b"login ana")

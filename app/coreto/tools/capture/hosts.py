@@ -10,9 +10,10 @@ program; a *loose* socket (`is_socket`), whose program is unknown, is a host of 
 
 from __future__ import annotations
 
+import math
 import re
 from bisect import bisect_left
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterator
 from operator import attrgetter
 
@@ -60,6 +61,8 @@ class Hosts:
         """Whether something was learnt since the roles were inferred."""
         self.reassigned_addresses: set[str] = set()
         """The addresses that several hosts have had, as when containers start again in another order."""
+        self._former_owners: dict[str, deque[tuple[float, Host]]] = {}
+        """For each of these addresses, the hosts that had it, each with the time at which the next one got it."""
         self._corrections = corrections
         self._names = dict(corrections.names)
         self._by_endpoint: dict[str, Host] = {}
@@ -116,8 +119,10 @@ class Hosts:
             self._stand_ins[machine] = Host(machine, "", is_socket=True)
         return self._stand_ins[machine]
 
-    def by_address(self, address: str) -> Host | None:
-        return self._by_endpoint.get(address)
+    def by_address(self, address: str, time: float = math.inf) -> Host | None:
+        """Return the host that had an address at `time`; by default, the one that has it now."""
+        former_owners = (host for until, host in self._former_owners.get(address, ()) if time < until)
+        return next(former_owners, self._by_endpoint.get(address))
 
     def by_name(self, name: str, *, is_named: bool = True) -> Host:
         """Return the host with a name; make it if it is new."""
@@ -128,7 +133,7 @@ class Hosts:
             self.is_stale = True
         return self._by_name[name]
 
-    def name(self, address: str, name: str, *, is_hint: bool = False) -> None:
+    def name(self, address: str, name: str, *, is_hint: bool = False, now: float = 0.0) -> None:
         """Name an address. A hint, such as a DNS answer, replaces no name, and never joins two addresses."""
         name = name[:WORD_MAX]
         if not name or address in self._corrections.names or len(self._names) >= NAMES_MAX:
@@ -139,6 +144,8 @@ class Hosts:
             return
         if self._names.get(address, name) != name:
             self.reassigned_addresses.add(address)
+            if owner := self.by_address(address):
+                self._former_owners.setdefault(address, deque(maxlen=HOSTS_MAX)).append((now, owner))
         self._names[address] = name
         host = self._by_endpoint.pop(address, None)
         if host is not None and not host.is_named and name not in self._by_name:

@@ -126,7 +126,7 @@ class Tap:
 
     def name(self, address: str, name: str) -> None:
         """Say which host has an address from now on."""
-        self._hosts.name(address, name)
+        self._hosts.name(address, name, now=max(self._now, self._network.now))
 
     def tick(self, now: float) -> None:
         """Report what is overdue at `now`, in Unix seconds, such as a reply. It is called even while no packet

@@ -150,7 +150,7 @@ class Standby:
         (named("TopicIsTheAuthor"), "P14", "wrong", "did not publish"),
         (named("CoordinatorRefusesTheTime", "IrcWords"), "P27", "no verdict", "not certain"),
         (named("AsksForTheTimeOnce"), "P27", "wrong", "did not ask the coordinator"),
-        (case_of(38, "third"), "P22", "wrong", "sent the clock value"),
+        (named("TakesTheReceivedClock", way="one"), "P22", "wrong", "sent the clock value"),
         (case_of(67, "second"), "P11", "fragile", "had not saved it"),
         (planted(NeverTellsTheTime, 4), "P4", "ok", "Requests answered"),
         (planted(NeverTellsTheTime, 4), "P27", "wrong", "was answered"),

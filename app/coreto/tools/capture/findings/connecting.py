@@ -164,7 +164,7 @@ class ConnectionWatcher:
         """Bring the findings up to date. `unanswered_streams` are the connections whose first packet has no answer."""
         cases = [*self._wrong_socket_cases(), *self._refused_cases()]
         for (host, port), time in self._not_zeromq.items():
-            key = Key("not_zeromq", (host, self._host_at(port.machine)), str(port.number))
+            key = Key("not_zeromq", (host, self._listener_at(port, time)), str(port.number))
             cases.append(Case(key, time, fields=self._port_fields(port)))
         if self.connection_count and not self._findings.is_live:
             cases += self._unreachable_cases(now, unanswered_streams)
@@ -175,13 +175,13 @@ class ConnectionWatcher:
         cases: dict[Key, Case] = {}
         for stream in unanswered_streams:
             source = write_address(stream.flow.source)
-            known_host = self._hosts.by_address(source)
+            known_host = self._hosts.by_address(source, stream.began)
             port = self._target_port(stream.flow)
             is_used_elsewhere = any(listening_port.number == port.number for listening_port in self._listening)
             is_project_port = is_used_elsewhere or (known_host and known_host.links and port.number >= SYSTEM_PORTS)
             is_silent = stream.acknowledged is None and stream.reverse.acknowledged is None
             if is_project_port and is_silent and now - stream.began >= REFUSED_SECONDS and port not in self._listening:
-                ends = self._host_at(source, stream.began), self._host_at(port.machine)
+                ends = self._host_at(source, stream.began), self._listener_at(port, stream.began)
                 key = Key("unreachable", ends, str(port.number))
                 cases.setdefault(key, Case(key, stream.began, fields=self._port_fields(port)))
         return list(cases.values())
@@ -231,7 +231,7 @@ class ConnectionWatcher:
         for (source, port), refusals in self._refused.items():
             if refusals.last - refusals.first < REFUSED_SECONDS or port in self._listening:
                 continue
-            known_host = self._hosts.by_address(source)
+            known_host = self._hosts.by_address(source, refusals.first)
             if refusals.retries >= RETRIES_MIN or (known_host and known_host.links):
                 # Each is refused at the same port of the other: probably both call `connect`, and neither `bind`.
                 opposite_attempt = self._machine_of(port.machine), Port(self._machine_of(source), port.number)
@@ -240,7 +240,7 @@ class ConnectionWatcher:
                 if is_mutual and not self._hosts.is_shared(source):
                     fields["cause"] = "both_connect"
                 client = self._host_at(source, refusals.first)
-                listener = self._host_at(port.machine)
+                listener = self._listener_at(port, refusals.first)
                 if listener in self._findings.hosts_named(0, "exited"):
                     fields["cause"] = "exited"
                 yield Case(Key("refused", (client, listener), str(port.number)), refusals.first, fields=fields)
@@ -258,8 +258,15 @@ class ConnectionWatcher:
         ]
         return {"port": str(port.number), "ports": ", ".join(ports[:PORTS_SHOWN])}
 
-    def _host_at(self, address: str, started: float = 0.0) -> Host:
-        return self._hosts.program_at(address, started) if self._hosts.is_shared(address) else self._hosts.at(address)
+    def _host_at(self, address: str, time: float) -> Host:
+        """Return the host that had an address at `time`. Containers may have swapped their addresses since."""
+        if self._hosts.is_shared(address):
+            return self._hosts.program_at(address, time)
+        return self._hosts.by_address(address, time) or self._hosts.at(address)
+
+    def _listener_at(self, port: Port, time: float) -> Host:
+        # On a shared address, the time identifies the program that connects, and not the one that should listen.
+        return self._host_at(port.machine, 0.0 if self._hosts.is_shared(port.machine) else time)
 
     def _machine_of(self, address: str) -> str:
         return self._hosts.layout.machines.get(address, address)

@@ -199,8 +199,10 @@ class RequestWatcher:
             return ""  # between DEALER and ROUTER, a message need not be answered
         if direction.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
             return ""  # the asker did not wait, and the other does answer those who do
-        is_alone = not receiver.sent and all(
-            link.socket == "ROUTER" and link.listens and link.port == direction.port for link in receiver.links
+        # The broker's container may run the proxy too, whose connections don't count.
+        links = [link for link in receiver.links if link.socket not in ("XSUB", "XPUB")]
+        is_alone = not receiver.replies and all(
+            link.socket == "ROUTER" and link.listens and link.port == direction.port for link in links
         )
         has_closed = direction.reverse.stream.closes and until - request.time < REPLY_SECONDS
         return "no_server" if is_alone and not (self._hosts.is_partial or has_closed) else "unanswered"

@@ -130,8 +130,17 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
             fallback_codecs.append(protobuf.for_pattern(pattern))
     for codec in (*fallback_codecs, _TEXT):
         if payload := _try_to_decode(codec, body):
+            payload = payload if only else _unless_garbled(payload, body, protobuf, pattern)
             return _with_failed_format(payload, failed_format) if failed_format else payload
     return _with_failed_format(Payload("bytes", body), failed_format)
+
+
+def _unless_garbled(payload: Payload, body: bytes, protobuf: Protobuf, pattern: str) -> Payload:
+    """Prefer Protobuf to a string that is not UTF-8. The tag of a field from 20 to 23 is also the header of a
+    MessagePack string, and the body may happen to have that string's length."""
+    if type(payload.value) is str and "\ufffd" in payload.value:
+        return _try_to_decode(protobuf.for_pattern(pattern), body) or payload
+    return payload
 
 
 def _with_failed_format(payload: Payload, failed_format: str) -> Payload:
@@ -147,14 +156,14 @@ def _try_to_decode(codec: Format, body: bytes) -> Payload | None:
         return None
     kind = _kind_in(value)
     if not kind and codec is _TEXT:
-        kind = _first_word(value)
+        kind = first_word(value)
     elif not kind and type(codec) is Protobuf and codec.has_schema:
         member = codec.member(value)
         kind = "" if member.isdigit() else member
     return Payload(codec.name, value, kind, codec)
 
 
-def _first_word(text_value: object) -> str:
+def first_word(text_value: object) -> str:
     """Return the word with which a plain text, or the first of its fields, begins."""
     if type(text_value) is list:
         text_value = str(text_value[0])

@@ -23,6 +23,7 @@ from statistics import median_low
 from typing import NamedTuple
 
 from coreto.tools.capture.corrections import Act, Corrections, key_of
+from coreto.tools.capture.formats.payloads import first_word
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.chat import ClientProtocol
 from coreto.tools.capture.meaning.content import Leaf, Path, content_of, first_hop, seconds_of
@@ -102,6 +103,8 @@ class Meaning:
         self._forms: dict[Shape, Form] = {}
         self._counters = Counters(())
         self._client_kinds: set[str] = set()
+        self._server_words: set[str] = set()
+        """What would pass for the kind of a plain text that begins with a server's name."""
         self._at_several_ports: set[Shape] = set()
         """The shapes that one server receives from its peers at more than one port."""
 
@@ -166,6 +169,7 @@ class Meaning:
         for exchange in self._sample.values():
             lanes[self.lane(exchange.wire)].append(exchange)
         names = server_names(self._hosts.all, lanes["reference"], self._hosts.reassigned_addresses)
+        self._server_words = {*names, *map(first_word, names)}
         groups = self._find_kinds_and_group(lanes, {*names, *(exchange.wire.topic for exchange in lanes["post"])})
         # 2. Infer the clients' requests.
         client_groups = {shape: group for shape, group in groups.items() if shape.lane == "client"}
@@ -272,6 +276,11 @@ class Meaning:
         """Return a message's kind. If a client's request lacks the usual field, take any text in it that is the kind of
         other requests."""
         kind = kind_of(wire, self._kind_paths.get(lane))
+        if lane in ("topic", "peer") and kind in self._server_words:
+            # Otherwise each winner that publishes just its name would send another kind of message.
+            # A saved correction may refer to such a kind. The kinds then stay as its author saw them.
+            corrected_kinds = {name.rpartition("/")[2].partition("#")[0] for name in self._corrections.kinds}
+            return kind if corrected_kinds & self._server_words else ""
         if kind or lane != "client":
             return kind
         return next((str(leaf.value) for leaf in content_of(wire).names if leaf.value in self._client_kinds), "")

@@ -5,10 +5,11 @@ The tap and the checks of programs and systems all use this. The words are those
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from coreto.tools.capture.meaning.words import says
+from coreto.tools.capture.meaning.content import words_in
+from coreto.tools.capture.meaning.words import pattern, says
 
 STATUS_LETTERS_MAX = 30
 """A longer text in a field without a name is a sentence, and no status."""
@@ -34,6 +35,22 @@ def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
     return min(statuses, key=lambda status: status.is_success is None, default=None)
 
 
+def error_in_text(fields: Iterable[tuple[str, object]], echoed_words: Collection[str] = ()) -> str:
+    """Return the words with which a reply reports an error, whatever its status says; or an empty string.
+
+    `{"success": true, "message": "Erro: nome em uso"}` gives `erro`. A reply may quote a name or a chat message that
+    has such a word, so `echoed_words` don't count.
+    """
+    for key, value in fields:
+        if _from_error_field(key, value):
+            return key
+        if isinstance(value, str) and value not in echoed_words and says("error text", value):
+            text = " ".join(word for word in words_in(value) if word not in echoed_words)
+            if match := pattern("error text").search(_without_negated_errors(text)):
+                return match[0].lower()
+    return ""
+
+
 def _from_status_field(key: str, value: object) -> Status | None:
     if isinstance(value, bool):
         return Status(f"{key}={str(value).lower()}", value) if says("succeeded", key) else None
@@ -56,4 +73,10 @@ def _from_kind_field(key: str, value: object) -> Status | None:
         return None
     if key.isdigit() and len(value) >= STATUS_LETTERS_MAX:
         return None
-    return Status(value, False) if says("refusal", value) else None
+    is_refusal = says("refusal", value) and says("refusal", _without_negated_errors(value))
+    return Status(value, False) if is_refusal else None
+
+
+def _without_negated_errors(text: str) -> str:
+    """Remove phrases such as "sem erro", which report success."""
+    return pattern("negated error").sub("", text)

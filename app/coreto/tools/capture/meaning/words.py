@@ -80,6 +80,12 @@ _TRAFFIC_WORDS = {
     "error": r"^err",
     # Values, and lines of a log.
     "refusal": r"err|fail|falh|nok|inv[aá]lid|denied|negad|reject|not.?found|recus|refus",
+    "error text": (
+        r"(err(o|or)?|fail(ed|ure)?|falh(a|ou)|inv[aá]lid[oa]?|denied|rejected|refused|forbidden|unauthori[sz]ed"
+        r"|(negad|recusad|rejeitad|proibid)[oa]|inexistente|unknown[ _]\w+|(?<=[ _])desconhecid[oa]"
+        r"|(not|n[aã]o)( \w+)?[ _](found|allow|auth?ori|permit|exist|encontr|regist|cadastr|poss)\w*)(?![^\W_])"
+    ),
+    "negated error": r"(no|sem|without|nenhuma?|\b0)[ _](err|fail|falh)\w*",
     "negation": r"inv|neg|n[aã]o(?![a-z])|not(?![a-z])|^[45]\d\d$",
     "success": r"^ok|suc+ess|^2\d\d$",
     "no error": r"^(0|no|none|null|nil|false|ok|nenhum|(no|sem).?error?)$",

@@ -83,6 +83,8 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     # For systems.
     unexamined: str = ""
     """What the rule does not test of its demand. An `ok` names this, so that the teacher can look at it in the code."""
+    judges_each: tuple[str, ...] = ()
+    """The roles, "client" or "server", of which every program must follow the rule. A silent one counts as skipped."""
     purposes: tuple[str, ...] = ()
     """The purposes of the messages that the rule is about, such as "login". A question shows examples of these."""
     contradicted_by: tuple[str, ...] = ()

@@ -17,7 +17,7 @@ from coreto.tools.capture.corrections import Outcome
 from coreto.tools.capture.formats.payloads import WORD_MAX
 from coreto.tools.capture.meaning.content import Leaf, Message
 from coreto.tools.capture.meaning.reading import Meaning
-from coreto.tools.capture.meaning.replies import status_of
+from coreto.tools.capture.meaning.replies import error_in_text, status_of
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.system.traffic import MARK
 
@@ -33,6 +33,8 @@ class ReplyStatus(NamedTuple):
     name: str
     says_success: bool | None
     """What the word itself says, or None if it is not a known word for success or for an error."""
+    is_contradictory: bool = False
+    """Whether the reply's text reports an error, although its status does not."""
 
 
 class ReplyRow(NamedTuple):
@@ -52,6 +54,14 @@ def read_reply(request: Message, reply: Message, meaning: Meaning) -> ReplyStatu
     if meaning.act(request.wire) in ("list", "users"):
         known_words |= meaning.listed(reply.wire)
     leaves = [leaf for leaf in reply.leaves if not leaf.is_listed and leaf not in reply.content.times]
+    status = _declared_status(leaves, known_words)
+    error = error_in_text(((leaf.key, leaf.value) for leaf in leaves), known_words)
+    if error and status.says_success is not False:
+        return ReplyStatus(f"{error} + {status.name}"[:WORD_MAX], None, is_contradictory=True)
+    return status
+
+
+def _declared_status(leaves: Sequence[Leaf], known_words: set[str]) -> ReplyStatus:
     fields = ((leaf.key, leaf.value) for leaf in leaves if not leaf.key.isdigit() or str(leaf.value) not in known_words)
     if status := status_of(fields):
         status_words = [
@@ -91,6 +101,11 @@ def reply_rows(
     for reply in dict.fromkeys(reply for _purpose, reply, _took_effect in cases):
         if reply.name in corrections:
             rows[reply.name] = ReplyRow(corrections[reply.name])
+        elif reply.is_contradictory:
+            # Only a guess, so that no `wrong` rests on it; unless this is the only way that the system reports success.
+            is_effective = reply.name in effective_statuses
+            has_rival = effective_statuses != {reply.name} or any(other.says_success for other, _effect in counts)
+            rows[reply.name] = ReplyRow("success" if is_effective else "refusal", is_guess=has_rival)
         elif reply.name in effective_statuses or reply.says_success:
             rows[reply.name] = ReplyRow("success")
         elif reply.says_success is False:

@@ -22,6 +22,7 @@ from coreto.tools.capture.corrections import Act as Purpose
 from coreto.tools.capture.corrections import Outcome
 from coreto.tools.capture.delivery import matches
 from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.replies import error_in_text
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.system.outcomes import NO_STATUS, ReplyRow, ReplyStatus, read_reply, reply_rows
 from coreto.tools.check.system.record import texts_found_in
@@ -303,6 +304,11 @@ class ClientFacts(Timeline):
         if first_waiting_call:
             waits.append((outage.until - first_waiting_call.time, first_waiting_call))
         return max(waits, key=lambda wait: wait[0], default=(0.0, None))
+
+    def may_be_refusal(self, reply: Message) -> bool:
+        """Whether a reply's status or its text reports an error."""
+        fields = ((leaf.key, leaf.value) for leaf in reply.leaves if not leaf.is_listed)
+        return self.meaning.is_refusal(reply.wire) or bool(error_in_text(fields))
 
     def has_other_status(self, reply: Message) -> bool:
         """Whether a reply may be a refusal in unknown words: in the field where other replies have the word for

@@ -378,6 +378,7 @@ class CheckClient:
         search_texts = set(islice(dict.fromkeys(call.user for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.channel for call in bot_calls), TEXTS_MAX))
         search_texts |= set(islice(dict.fromkeys(call.text for call in bot_calls), TEXTS_MAX))
+        search_texts |= set(sorted(facts.listed_channels)[:TEXTS_MAX])
         members = [member for member in self._record.members if member.name in servers]
         time = self._system.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:

@@ -124,6 +124,21 @@ def shared_files(facts: Facts) -> list[StoredFile]:
     return _with_several_writers(facts, common_files)
 
 
+def untested_common_files(facts: Facts) -> list[StoredFile]:
+    """Return the files that several servers can reach, with users or channels of which the check could add none.
+
+    Such a file may have come with the project. Nothing shows whether the servers would write to it, or only read it.
+    """
+    names: set[str] = set()
+    if not marked_name_calls(facts, "login"):
+        names |= {call.user for call in facts.calls_for("login") if not call.mark}
+    if not marked_name_calls(facts, "create"):
+        names |= facts.channels
+    tested = {file.location for file in files_containing(facts, (call.mark for call in marked_writes(facts)))}
+    files = [file for file in files_containing(facts, names) if file.location not in tested]
+    return [file for file in files if len(servers_with_access(facts, file)) > 1]
+
+
 def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> list[StoredFile]:
     """Return the files that several servers write to. A mark that is in only one file was not replicated, so the server
     that got its request wrote it. A file with such marks from two servers has two writers."""

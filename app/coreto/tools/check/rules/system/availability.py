@@ -16,6 +16,7 @@ from coreto.texts import _
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     fragile,
     last_lines,
     name_list,
@@ -50,7 +51,13 @@ def stays_available(facts: Facts) -> Conclusion:
     if not facts.answered_calls(outage.name, outage.until):
         return _never_rejoins(facts, outage)
     sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted_calls))
-    return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls))
+    stopped = {bot for bot in facts.bots if not _keeps_getting_replies(facts, bot, outage)}
+    excused = {bot for bot in stopped if _lost_request_with_server(facts, bot, outage)}
+    what = _("bots whose request died with the server: {names}", names=name_list(excused))
+    return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls)).skipping(
+        Skipped(what, len(excused), could_change_verdict=stopped == facts.bots.keys()),
+        Skipped(_("bots that sent too little during the outage"), len(stopped - excused)),
+    )
 
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:

@@ -21,6 +21,7 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     differs,
     last_lines,
     ok,
@@ -292,7 +293,7 @@ def creates_channels(facts: Facts) -> Conclusion:
         return ok(
             _("Channels listed: {count}.", count=len(facts.listed_names(list_calls_per_bot[0][0]))),
             list_calls_per_bot[0][0].reply,
-        )
+        ).skipping(Skipped(_("bots that never needed a new channel"), len(facts.bots), could_change_verdict=True))
     return question(_("No creation of a channel, followed by a list, was recognised."), needs="P4 P6")
 
 
@@ -373,10 +374,10 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
         for first_post in calls[burst::burst]
     ]
     if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
-        left_out = [_("whether a bot ever picks another channel")]
-        return ok_if_enough([call.request for call in _posts_before_first_fault(facts, name)])._replace(
-            unexamined_parts=left_out
+        skipped = Skipped(
+            _("cycles of {name}, too few to show whether it changes channel", name=name), len(choices) + 1
         )
+        return ok_if_enough([call.request for call in _posts_before_first_fault(facts, name)]).skipping(skipped)
     sentence = _(
         "{name} sent all its {count} messages to {channel}, although its list had {listed} channels.",
         name=name,

@@ -22,6 +22,7 @@ from coreto.tools.check.rules.system.every_message import examples, fully_decode
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     differs,
     name_list,
     ok_if_enough,
@@ -77,14 +78,14 @@ def has_clock(facts: Facts) -> Conclusion:
         if facts.clock_of(clocked_message) is not None
     ]
     uncertain_count = conclusion.cases - len(certain_messages)
-    left_out = (
-        [_("messages in which no number is certainly the clock ({count})", count=uncertain_count)]
-        if uncertain_count
-        else []
-    )
-    return ok_if_enough(certain_messages, needs="P9")._replace(
-        unexamined_parts=[*left_out, *conclusion.unexamined_parts]
-    )
+    uncertain = Skipped(_("messages in which no number is certainly the clock"), uncertain_count)
+    return ok_if_enough(certain_messages, needs="P9").skipping(uncertain, *conclusion.skipped)
+
+
+def _without_clock(facts: Facts) -> Skipped:
+    """Count the messages whose clock values cannot be compared. P21 judges them, so they raise no second question."""
+    count = sum(facts.clock_of(message) is None for message in facts.clocked_messages)
+    return Skipped(_("messages without a readable clock"), count)
 
 
 def increments_clock(facts: Facts) -> Conclusion:
@@ -166,10 +167,11 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
             + _("Its messages leave in another order than they get their values.")
         )
         return differs(sentence, *violations[0], fix=_("add 1 just before each message is sent"))
-    left_out = [_("copies, which may carry the value of the original ({count})", count=len(copies))] if copies else []
-    if falls:
-        left_out.append(_("single values that did not rise, as when threads race ({count})", count=len(falls)))
-    return ok_if_enough([second for _first, second in cases], needs="P21")._replace(unexamined_parts=left_out)
+    return ok_if_enough([second for _first, second in cases], needs="P21").skipping(
+        Skipped(_("copies, which may carry the value of the original"), len(copies)),
+        Skipped(_("single values that did not rise, as when threads race"), len(falls)),
+        _without_clock(facts),
+    )
 
 
 def _may_be_overtaken(facts: Facts, pair: MessagePair) -> bool:
@@ -232,7 +234,7 @@ def takes_maximum(facts: Facts) -> Conclusion:
         return question(
             _("No message showed that the clock of a publication is taken by {names}.", names=name_list(untested))
         )
-    return ok_if_enough([sent for _received, sent in cases], CASES_MIN, needs="P21")
+    return ok_if_enough([sent for _received, sent in cases], CASES_MIN, needs="P21").skipping(_without_clock(facts))
 
 
 def _busy_programs(facts: Facts) -> set[str]:

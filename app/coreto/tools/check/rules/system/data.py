@@ -20,6 +20,7 @@ from coreto.tools.capture.corrections import Act as Purpose
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     fragile,
     last_lines,
     name_list,
@@ -47,6 +48,7 @@ from coreto.tools.check.system.stored_data import (
     stored_by_others,
     unstored_calls,
     unstored_texts,
+    untested_common_files,
 )
 from coreto.tools.check.system.timeline import NEVER, Outage
 from coreto.tools.check.system.traffic import MARK
@@ -148,7 +150,18 @@ def stores_names(facts: Facts) -> Conclusion:
     conclusion = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _judge_volume(files)
     coverage = " ".join(reload.sentence for reload in reloads) or _("Whether a server reads its files was not tested.")
     cases = len(marked_name_calls(facts, "login")) + len(marked_name_calls(facts, "create")) or len(facts.bots)
-    return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases)
+    unmarked_paths = {file.path for file in files if not _mark_count(file.found_texts)}
+    return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases).skipping(
+        _preexisting_channels(facts),
+        Skipped(_("files whose data may have come with the project"), len(unmarked_paths - changed_files(facts))),
+    )
+
+
+def _preexisting_channels(facts: Facts) -> Skipped:
+    """Count the channels of a run in which none was created, as when enough of them came with the project."""
+    was_tested = any(call.is_accepted for call in facts.calls_for("create"))
+    what = _("channels, of which none was created during the check")
+    return Skipped(what, 0 if was_tested else len(facts.channels), could_change_verdict=True)
 
 
 def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
@@ -178,7 +191,7 @@ def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
         server=server,
         name=expected[0].call.channel,
     )
-    if facts.meaning.is_refusal(replies[-1].wire) or facts.has_other_status(replies[-1]):
+    if facts.may_be_refusal(replies[-1]) or facts.has_other_status(replies[-1]):
         # The reply may only be a refusal, because the restart has ended the user's session.
         return question(sentence, expected[0].later_list, replies[-1])
     return wrong(sentence, expected[0].later_list, replies[-1], fix=_("read the file when the server starts"))
@@ -417,7 +430,10 @@ def has_own_files(facts: Facts) -> Conclusion:
     are_private = all(len(servers_with_access(facts, file)) < 2 for file in files)
     has_one_for_each = len(files) >= len(facts.servers)  # as in a shared folder with s1.json, s2.json and s3.json
     if files and (are_private or has_one_for_each):
-        return ok(_("Files with data: {count}.", count=len(files)), cases=len(files))
+        untested = [file.path for file in untested_common_files(facts)]
+        what = _("files with users or channels that several servers can write to: {files}", files=name_list(untested))
+        skipped = Skipped(what, len(untested), could_change_verdict=True)
+        return ok(_("Files with data: {count}.", count=len(files)), cases=len(files)).skipping(skipped)
     sentence = _("No files with data were found, or it is not certain whose they are.")
     return question(sentence, lines=_file_lines(facts), needs="P11")
 
@@ -458,7 +474,8 @@ def replicates(facts: Facts) -> Conclusion:
     """Judge that what one server has stored reaches the files of every other."""
     if len(facts.servers) < 2:
         return too_few_servers()
-    return _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers) or question("")
+    conclusion = _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers)
+    return (conclusion or question("")).skipping(_preexisting_channels(facts))
 
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:

@@ -3,7 +3,7 @@ logical clock (P21).
 
 `MessageScope` sorts the messages into three groups. A `demanded` message without the field is wrong. For an `ambiguous`
 one the assignment is unclear, so the result is only "differs". `signals`, such as a worker's READY, have no room for a
-field, and are not judged. An `ok` lists what it has left out in `unexamined_parts`.
+field, and are not judged. They are reported as `Skipped`, like the messages that cannot be decoded.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Callable
 from coreto.texts import _
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import Message
-from coreto.tools.check.rules.system.rule import Conclusion, differs, name_list, ok_if_enough, wrong
+from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, Skipped, differs, name_list, ok_if_enough, wrong
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.message_scope import MessageScope
 from coreto.wire.codec import UndecodableError
@@ -61,9 +61,45 @@ def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
     return differs(sentence + " " + _("The assignment does not clearly demand it of such messages."), *messages)
 
 
-def signals_left_out(scope: MessageScope) -> list[str]:
-    count = len(scope.signals)
-    return [_("the broker's signals, such as READY ({count})", count=count)] if count else []
+def signals_left_out(scope: MessageScope) -> list[Skipped]:
+    return [Skipped(_("the broker's signals, such as READY"), len(scope.signals))]
+
+
+def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) -> Skipped:
+    """Describe messages that could not be read well enough to judge them.
+
+    They could change the verdict if they are most of one program's `demanded` messages of one kind. Otherwise the
+    readable ones show what that code sends. So do the others if just one or two were misread as another format.
+    """
+
+    def kind(message: Message) -> tuple[str, str, str]:
+        return message.author, message.pattern, facts.purpose(message)
+
+    doubtful = set(messages).intersection(demanded)
+    counts = Counter(map(kind, doubtful))
+    totals = Counter(map(kind, demanded if doubtful else ()))
+    decisive = [
+        message
+        for message in messages
+        if message in doubtful
+        and counts[kind(message)] > totals[kind(message)] / 2
+        and (counts[kind(message)] >= CASES_MIN or not message.is_transparent)
+    ]
+    what = _("messages that Coreto cannot decode in full")
+    return Skipped(what, len(messages), bool(decisive), examples(facts, decisive))
+
+
+def _bare_publications(facts: Facts, messages: list[Message]) -> list[Message]:
+    """Return the publications that are only a client's text or a server's name, and so cannot hide another field."""
+    known_texts = {call.text for call in facts.calls} | facts.meaning.server_names().keys()
+    return [
+        message
+        for message in messages
+        if message.pattern == "publication"
+        and len(message.wire.parts) == 1
+        and isinstance(message.wire.value, str)
+        and message.wire.value in known_texts
+    ]
 
 
 def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
@@ -72,7 +108,7 @@ def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message]
     `template` is the sentence about the messages without it, with the placeholders `count`, `total` and `names`.
     """
     messages = [*scope.demanded, *scope.ambiguous]
-    examined = fully_decoded(messages)
+    examined = dict.fromkeys([*fully_decoded(messages), *_bare_publications(facts, messages)])
     without_field = [message for message in examined if lacks_field(message)]
     demanded = set(scope.demanded)
     broken = [message for message in without_field if message in demanded]
@@ -84,9 +120,10 @@ def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message]
             names=name_list(offender.author for offender in offending),
         )
         conclude = wrong if broken else not_clearly_demanded
-        return conclude(sentence, *examples(facts, offending))
-    undecoded_count = len(messages) - len(examined)
-    left_out = (
-        [_("messages that Coreto cannot decode in full ({count})", count=undecoded_count)] if undecoded_count else []
-    )
-    return ok_if_enough(examined, needs="P9")._replace(unexamined_parts=[*left_out, *signals_left_out(scope)])
+        conclusion = conclude(sentence, *examples(facts, offending))
+    else:
+        conclusion = ok_if_enough(list(examined), needs="P9")
+    unread = [message for message in messages if message not in examined]
+    # A message whose readable part has the field leaves no doubt.
+    skipped = undecoded(facts, list(filter(lacks_field, unread)), scope.demanded)._replace(total=len(unread))
+    return conclusion.skipping(skipped, *signals_left_out(scope))

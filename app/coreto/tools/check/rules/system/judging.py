@@ -10,7 +10,8 @@ verdict", which the teacher decides.
 - A group's own correction of the reading cannot turn a `wrong` into points (`_overturned_by_the_group`).
 - A question shows its evidence (`_with_evidence`). If another rule's failure explains it, it becomes "not reached", so
   that one cause, such as a crash, gives only one question (`_with_first_causes`).
-- An `ok` says how many cases it examined, and what it left out (`_with_coverage`).
+- A result counts what its rule skipped (`_with_coverage`). If that could change the verdict, a passing result becomes a
+  question (`_unless_skipped`).
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from coreto.tools.capture.summary import FindingSummary
 from coreto.tools.check.rules.rule import PASSED, RESULTS
 from coreto.tools.check.rules.system.catalogue import rules_of
 from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, SystemRule, last_lines, lines_around, question
+from coreto.tools.check.rules.system.silent_programs import silent_programs
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.reading import MeaningRow, reading_of
 from coreto.tools.check.system.timeline import CAUSE_SECONDS, Outage
@@ -65,8 +67,10 @@ def conclusions(
         ):
             conclusion = _overturned_by_the_group(uncorrected_conclusions[rule], conclusion)
         conclusion = _after_crash(rule, conclusion, facts)
+        if conclusion.result == "no verdict" and not facts.servers:  # the check took none of its steps
+            conclusion = conclusion._replace(needs=["P1"])
         conclusion_by_rule[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
-    return _with_first_causes(conclusion_by_rule)
+    return _with_first_causes(conclusion_by_rule, facts)
 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
@@ -99,13 +103,12 @@ def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conc
 
 
 def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
-    """Add to an `ok` how many cases were examined, and what was not."""
-    if conclusion.result != "ok":
-        return conclusion
-    sentences = [conclusion.sentence, _("Cases examined: {count}.", count=conclusion.cases)]
-    left_out = list(conclusion.unexamined_parts)
-    if rule.unexamined:
-        left_out.append(_(rule.unexamined))
+    """Add what was skipped. An `ok` also says how many cases it examined, and what its rule never examines."""
+    sentences = [conclusion.sentence]
+    left_out = [f"{entry.what} ({entry.total})" for entry in conclusion.skipped]
+    if conclusion.result == "ok":
+        sentences.append(_("Cases examined: {count}.", count=conclusion.cases))
+        left_out += [_(rule.unexamined)] if rule.unexamined else []
     if left_out:
         sentences.append(_("Not examined: {things}.", things="; ".join(left_out)))
     return conclusion._replace(sentence=" ".join(sentences).strip())
@@ -122,11 +125,11 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     """Apply one rule, and weaken its result where the evidence is not sufficient."""
     if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
         return question(_("The record was made without this demand. Run the check again."))
-    conclusion = rule.judge(facts)
+    conclusion = rule.judge(facts).skipping(*silent_programs(rule, facts))
     if conclusion.result == "ok":
-        return _unless_contradicted(rule, conclusion, facts)
+        conclusion = _unless_contradicted(rule, conclusion, facts)
     if conclusion.result != "wrong":
-        return conclusion
+        return _unless_skipped(conclusion)
     if not rule.demands:  # only the assignment makes something wrong
         return conclusion._replace(result="fragile")
     if conclusion.unless:
@@ -134,6 +137,20 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
             conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2]
         )
     return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
+
+
+def _unless_skipped(conclusion: Conclusion) -> Conclusion:
+    """Turn a passing result into a question if something that the rule skipped could change it."""
+    decisive = [entry for entry in conclusion.skipped if entry.could_change_verdict]
+    if not decisive or not PASSED.get(conclusion.result):
+        return conclusion
+    if conclusion.result == "ok":  # the cases that passed don't help to answer the question
+        conclusion = conclusion._replace(messages=())
+    things = "; ".join(f"{entry.what} ({entry.total})" for entry in decisive)
+    reason = _("The verdict depends on what the check could not judge: {things}.", things=things)
+    examples = [message for entry in decisive for message in entry.examples]
+    others = [entry for entry in conclusion.skipped if not entry.could_change_verdict]
+    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others)
 
 
 def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
@@ -226,7 +243,7 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
     return lines
 
 
-def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
+def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: Facts) -> dict[SystemRule, Conclusion]:
     """Turn each question that another rule's failure explains into "not reached", and name that rule.
 
     A question's `needs` are followed through other questions, until a rule is wrong or shows a failure.
@@ -248,6 +265,8 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
         if "P1" in needs:  # the same words for all, so that a report lists these rules in one line
             sentence = _("This rule could not be tested, because a container crashed. P1 shows its error.")
+            if not facts.crashes:
+                sentence = _("This rule could not be tested, because no server was recognised. See P1.")
             conclusion_by_rule[rule] = Conclusion("not reached", sentence, needs=["P1"])
         elif needs:
             sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))

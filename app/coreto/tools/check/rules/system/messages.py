@@ -17,7 +17,13 @@ from coreto.texts import N_, _
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
-from coreto.tools.check.rules.system.every_message import examples, has_field, not_clearly_demanded, signals_left_out
+from coreto.tools.check.rules.system.every_message import (
+    examples,
+    has_field,
+    not_clearly_demanded,
+    signals_left_out,
+    undecoded,
+)
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
@@ -64,7 +70,8 @@ def starts(facts: Facts) -> Conclusion:
         return _describe_crashes(facts)
     if not any(call.reply for call in facts.calls):
         lines = [line for member in facts.record.members for line in last_lines(facts, member.name, facts.now, 2)]
-        return question(_("The containers started, but no request of a client was answered."), lines=lines)
+        sentence = _("The containers started, but no request of a client was answered.")
+        return question(sentence, *facts.direct_messages[-1:], lines=lines)._replace(is_cause=not facts.servers)
     if not facts.has_fixed_names and not facts.bots:
         return question(_("No client sent requests by itself."))
     return ok(_("All containers started."), cases=len(facts.record.members))
@@ -164,14 +171,18 @@ def has_envelope(facts: Facts) -> Conclusion:
         missing = [field for field in fields if field not in data]
         # A request needs all its fields. A reply needs one of its fields, unless it is a refusal.
         lacks_all = len(missing) == len(fields)
-        if missing and (is_request or (lacks_all and not facts.meaning.is_refusal(message.wire))):
+        if missing and (is_request or (lacks_all and not facts.may_be_refusal(message))):
             sentence = _(
                 "{name} sent '{service}' without '{field}'.", name=message.author, service=service, field=missing[0]
             )
             return wrong(sentence, message)
         if service:
             examined.append(message)
-    return _refuses_well_formed(facts) or ok_if_enough(examined)
+    demanded = [
+        message for message in facts.specified_messages if facts.meaning.lane(message.wire) in ("client", "reference")
+    ]
+    skipped = undecoded(facts, [message for message in demanded if not message.is_transparent], demanded)
+    return _refuses_well_formed(facts) or ok_if_enough(examined).skipping(skipped)
 
 
 def _refuses_well_formed(facts: Facts) -> Conclusion | None:
@@ -259,10 +270,8 @@ def has_format(facts: Facts) -> Conclusion:
         return not_clearly_demanded(_format_sentence(offending), *examples(facts, offending))
     counts = Counter(message.wire.format for message in messages if message.wire.format in allowed_formats)
     sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
-    left_out = [_("messages of an uncertain format ({count})", count=len(in_other_formats))] if in_other_formats else []
-    return ok(sentence, messages[0], cases=counts.total())._replace(
-        unexamined_parts=[*left_out, *signals_left_out(scope)]
-    )
+    uncertain = undecoded(facts, in_other_formats, scope.demanded)._replace(what=_("messages of an uncertain format"))
+    return ok(sentence, messages[0], cases=counts.total()).skipping(uncertain, *signals_left_out(scope))
 
 
 def _format_sentence(messages: list[Message]) -> str:

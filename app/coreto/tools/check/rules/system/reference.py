@@ -8,6 +8,7 @@ servers run) and P4 (the servers answer).
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections import Counter
 from collections.abc import Sequence
 from statistics import median
@@ -18,6 +19,7 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     differs,
     name_list,
     ok,
@@ -29,6 +31,7 @@ from coreto.tools.check.rules.system.rule import (
 )
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.intervals import intervals_of, regular_intervals, timer_seconds
+from coreto.tools.check.system.step_actions import QUIET_SECONDS
 from coreto.tools.check.system.steps import HEARTBEAT_SECONDS, LISTED_SECONDS
 from coreto.tools.check.system.timeline import Outage
 
@@ -103,7 +106,7 @@ def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
 
 
 def keeps_list(facts: Facts) -> Conclusion:
-    """Judge that the reference lists each server once, with its rank, and removes one that has died."""
+    """Judge that the reference lists each live server once, with its rank, and removes one that has died."""
     if not facts.reference:
         return _without_reference(facts)
     if not (lists := [reply for _request, reply in facts.server_listings]):
@@ -115,7 +118,40 @@ def keeps_list(facts: Facts) -> Conclusion:
         conclusions
     )
     sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
-    return best or question(sentence, lists[-1], needs="P3 P26")
+    conclusion = best or question(sentence, lists[-1], needs="P3 P26")
+    return conclusion.skipping(*(_lists_without(facts, server) for server in facts.servers))
+
+
+def _lists_without(facts: Facts, server: str) -> Skipped:
+    """Count the lists that lack a running server that has registered.
+
+    The assignment sets no time limit for a heartbeat, so such a list is not `wrong`. It needs the teacher if the server
+    had just reported, or if it keeps dropping out between its heartbeats.
+    """
+    contacts = facts.replies_to(
+        request for request in facts.requests_to_reference[server] if facts.purpose(request) in ("rank", "heartbeat")
+    )
+    downtimes = [(outage.since - 1, outage.until) for outage in facts.outages if outage.name == server]
+    downtimes += [(entry.time - 1, entry.time) for entry in facts.exits if entry.name in (server, facts.reference)]
+    downtimes.append((facts.time_of_first("cut"), facts.time_of_first("heal")))
+    lacking = []
+    was_just_heard = False
+    for request, reply in facts.server_listings:
+        index = bisect(contacts, request.number, key=lambda contact: contact.number)
+        # A reference may list only the servers other than the one that asks.
+        if not index or server == request.sender:
+            continue
+        if any(server in facts.meaning.servers_in(message.wire) for message in (reply, request)):
+            continue
+        heard_at = contacts[index - 1].time
+        was_down = any(since < reply.time and heard_at < until for since, until in downtimes)
+        is_recent = reply.time - heard_at < QUIET_SECONDS
+        is_between_heartbeats = list(map(facts.purpose, contacts[index - 1 : index + 1])) == ["heartbeat", "heartbeat"]
+        if not was_down and (is_recent or is_between_heartbeats):
+            lacking.append(reply)
+            was_just_heard |= is_recent
+    what = _("lists in which {name} was not found, although it was running", name=server)
+    return Skipped(what, len(lacking), was_just_heard or len(lacking) >= CASES_MIN, lacking[:1])
 
 
 def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:

@@ -15,6 +15,7 @@ from coreto.texts import _
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     differs,
     fragile,
     last_lines,
@@ -36,10 +37,11 @@ def answers(facts: Facts) -> Conclusion:
     counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
     if not any(counts.values()):
         return question(_("No server was seen to answer a client."), *(call.request for call in facts.calls[:1]))
+    unanswered_count = sum(not call.reply for call in facts.calls)
     return ok(
         _("Requests answered: {shares}.", shares=", ".join(f"{name}: {counts[name]}" for name in counts)),
         cases=sum(counts.values()),
-    )
+    ).skipping(Skipped(_("unanswered requests that a fault or a race may explain"), unanswered_count))
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
@@ -179,4 +181,11 @@ def lists_users(facts: Facts) -> Conclusion:
     if logins and len(users_calls) >= 2 * len(facts.servers):
         sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
         return wrong(sentence, logins[0].reply, users_calls[-1].reply)
-    return question(_("The check's own login and 'users' were not answered."), needs="P4 P8")
+    if not any(request.value_of("service") == "login" for request in facts.checker_requests()):
+        return question(_("The check found no server to send its own login to."), needs="P4 P8")
+    if users_calls:
+        sentence = _(
+            "No reply to 'users' lists {name}, but that login may have failed or reached another server.", name=PERSON
+        )
+        return question(sentence, users_calls[-1].reply, needs="P4 P8")
+    return question(_("The check's own request for 'users' was not answered."), needs="P4 P8")

@@ -33,6 +33,16 @@ NAMES_SHOWN = 6
 _WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
 
 
+class Skipped(NamedTuple):
+    """Programs, messages or files that a rule is about, but did not judge: they were silent, undecodable or excused."""
+
+    what: str
+    total: int
+    could_change_verdict: bool = False
+    """If so, a result that would earn the rule's points becomes a question."""
+    examples: Sequence[Message] = ()
+
+
 class Conclusion(NamedTuple):
     """The result of a rule, what was seen, and the messages and other lines that show it."""
 
@@ -54,8 +64,12 @@ class Conclusion(NamedTuple):
     """For no verdict: whether it shows a failure, such as a crash. The rules that need this one then point to it."""
     cases: int = 0
     """For ok: how many cases were examined."""
-    unexamined_parts: Sequence[str] = ()
-    """For ok: what this run left unexamined, beyond what the rule never examines."""
+    skipped: Sequence[Skipped] = ()
+    """What this run left unexamined, beyond what the rule never examines."""
+
+    def skipping(self, *skipped: Skipped) -> Conclusion:
+        """Return this conclusion with more that was skipped. An entry whose total is 0 is dropped."""
+        return self._replace(skipped=[*self.skipped, *(entry for entry in skipped if entry.total > 0)])
 
 
 SystemRule = Rule[Callable[[Facts], Conclusion]]
@@ -101,8 +115,8 @@ def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
     gravest = min(conclusions, key=lambda conclusion: _WORST_FIRST.index(conclusion.result), default=None)
     if gravest is None or gravest.result != "ok":
         return gravest
-    left_out = dict.fromkeys(part for conclusion in conclusions for part in conclusion.unexamined_parts)
-    return gravest._replace(cases=sum(conclusion.cases for conclusion in conclusions), unexamined_parts=list(left_out))
+    skipped = [entry for conclusion in conclusions for entry in conclusion.skipped]
+    return gravest._replace(cases=sum(conclusion.cases for conclusion in conclusions), skipped=skipped)
 
 
 def ok_if_enough(messages: Sequence[Message | None], cases_min: int = 1, needs: str = "") -> Conclusion:

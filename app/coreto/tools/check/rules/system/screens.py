@@ -17,6 +17,7 @@ from coreto.texts import _
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
     lines_around,
     ok,
     ok_if_enough,
@@ -145,9 +146,9 @@ def prints_messages(facts: Facts) -> Conclusion:
         for message in (*result.in_log, *result.missing)
     }
     count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
-    left_out = [_("messages with nothing certain to look for in a log ({count})", count=count)] if count > 0 else []
+    skipped = Skipped(_("messages with nothing certain to look for in a log"), count)
     first = next(message for printout in printouts for message in printout.in_log)
-    return ok("", first, cases=len(examined))._replace(unexamined_parts=left_out)
+    return ok("", first, cases=len(examined)).skipping(skipped)
 
 
 def _is_mostly_missing(printout: Printout) -> bool:
