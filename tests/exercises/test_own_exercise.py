@@ -16,7 +16,9 @@ from coreto.exercises.planning.schedule import LinkFault, Partition, Request, Sc
 from coreto.exercises.search import Search
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, FORMS, ExerciseFile
+from coreto.exercises.tasks.levels import LEVEL_KEYS
 from coreto.exercises.tasks.loader import load_exercise
+from coreto.exercises.tasks.observed_network import ObservedFault, ObservedMessage
 from coreto.exercises.tasks.observed_run import ObservedEvent, ObservedRun
 from coreto.exercises.trace import FAULT_KINDS, FailureError
 from coreto.exercises.workers.limits import Limits
@@ -27,6 +29,7 @@ from tests.support.program import run
 
 TASK = (ROOT / "docs/en/exercises/two_phase_commit.py").read_text("utf-8")
 RIGHT = (ROOT / "tests/exercises/two_phase_commit_node.py").read_text("utf-8")
+OBSERVED = {"run": ObservedRun, "event": ObservedEvent, "message": ObservedMessage, "fault": ObservedFault}
 HASTY = edited(RIGHT, {") > len(": ") >= len("})
 CHECK_REPORT, CHECK_END = "def check_report(run, report):\n", "def check_end(run):\n"
 LENIENT_TASK = edited(TASK, {check: f"{check}    return\n" for check in (CHECK_REPORT, CHECK_END)})
@@ -55,9 +58,10 @@ def coreto(tmp_path, monkeypatch):
 def test_manual_has_every_public_name_and_an_example_that_passes_a_right_solution(language):
     folder = ROOT / "docs" / language / "exercises"
     page, task = ((folder / name).read_text("utf-8") for name in ("own-exercise.md", "two_phase_commit.py"))
-    names = [*FORMS, *FAULT_NAMES, *(f"run.{name}" for name in dir(ObservedRun))]
-    names += [f"event.{name}" for name in dir(ObservedEvent)]
-    assert [name for name in names if "._" not in name and f"`{name}" not in page] == []
+    names = [*FORMS, *LEVEL_KEYS, *FAULT_NAMES, *(f"run.{name}" for name in dir(ObservedRun))]
+    names += [f"{prefix}.{name}" for prefix, kind in OBSERVED.items() for name in kind.__annotations__]
+    pages = page + (folder / "larger-exercises.md").read_text("utf-8")
+    assert [name for name in names if "._" not in name and f"`{name}" not in pages] == []
     assert task in page
     assert task.count("\n") <= 80
     assert [search(task=task).test_level(level, range(10)) for level in (1, 2, 3)] == [None] * 3
@@ -89,6 +93,7 @@ def test_wrong_solution_is_shrunk_and_ends_with_the_named_steps_and_their_lines(
         ("delays", {"DELAY"}),
         ("duplicates", {"DUPLICATE"}),
         ("partitions", {"NETWORK"}),
+        ("long-partitions", {"NETWORK"}),
         ("restarts", {"CRASH", "RESTART"}),
         ("permanent-crashes", {"CRASH"}),
     ],
@@ -96,6 +101,7 @@ def test_wrong_solution_is_shrunk_and_ends_with_the_named_steps_and_their_lines(
 def test_fifth_level_has_only_the_fault_that_it_names(fault, expected):
     tested = search(task=f"{LENIENT_TASK}LEVELS |= {{'fourth': [], 'fifth': ['{fault}']}}")
     schedules = [schedule for seed in range(5, 10) for schedule in tested.exercise.draw_schedules(5, seed)]
+    schedules += [tested.exercise.short_schedule(5, seed, 1) for seed in range(20)]
     runs = [simulate(tested.solution, tested.exercise.judge(schedule)) for schedule in schedules]
     faults = [step for each in runs for step in each.steps if step.kind in FAULT_KINDS]
     assert {(step.subject.effect if type(step.subject) is LinkFault else step.kind).name for step in faults} == expected
@@ -140,6 +146,18 @@ def requests(nodes, random):
         ({"random.uniform(0, 4)": "type(random)().random()"}, "def requests", "different requests"),
         (in_check_report("import time"), "import time", "may import only"),
         (in_check_report("report.data['x']"), "['x']", "['x']`: KeyError"),
+        (in_check_report("run.seen = 1"), "run.seen", "read-only"),
+        (in_check_report("len(report.data['commit'])"), "len(report", f"from line {line_with('self.report', RIGHT)}"),
+        ({": bool": ": list[set]"}, "REPORTS", "The types are"),
+        ({": [],": ': {"node": 3},'}, '"node"', 'no key "node"'),
+        ({": [],": ': {"nodes": 26},'}, '"nodes"', "from 2 to 25"),
+        ({": [],": ': {"nodes": [3, 4.0]},'}, '"nodes"', "from 2 to 25"),
+        ({": [],": ': {"never_crash": [4]},'}, "never_", "from 1 to 3"),
+        ({": [],": ': {"max_permanent_crashes": 3},'}, "max_", "from 1 to 2"),
+        ({": [],": ': ["lossy-crashes"],'}, "lossy", "also needs"),
+        ({": [],": ': {"nodes": 2, "faults": ["permanent-crashes"]},'}, "permanent", "Too few nodes"),
+        ({": [],": ': {"nodes": 2, "never_crash": [1, 2], "faults": ["restarts"]},'}, "never_", "every node"),
+        ({"start + random.uniform(0, 0.2)": '"end"'}, "def requests", '"setup" or "final"'),
         (in_check_report("raise SystemExit"), "raise", "SystemExit"),
         (in_check_report("return False"), "def check_report", "return nothing"),
         (in_check_report("run.fail('x', 1)"), "run.fail", "and then events"),

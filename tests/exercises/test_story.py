@@ -111,4 +111,4 @@ def test_rounds_that_pass_the_same_lines_appear_once_until_the_next_fault():
         ]
 
     steps = [*election(1), *election(4), *election(7, 31), step(10, "crash", []), *election(11), *election(14)]
-    assert [kept.number for kept in abridged(steps, ())] == [1, 2, 3, 7, 8, 9, 10, 11, 12, 13, 16]
+    assert [kept.number for kept in abridged(steps, ())] == [1, 2, 3, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]

@@ -11,7 +11,7 @@ from tests.support.exercises import ROOT, solution_text
 SET_ORDER = "''.join(set('abcdefghijklmnop'))"
 CLOCK_LINE = "self.clock = clock"
 EDITS = {
-    "right.py": "self.clock = int(clock)",
+    "right.py": "import hashlib; self.clock = clock; [hashlib.new(name) for name in hashlib.algorithms_guaranteed]",
     "set.py": f"raise ValueError({SET_ORDER})",
     "loop.py": "while True: pass",
     "builtin.py": "import itertools; sum(itertools.count())",
@@ -48,3 +48,7 @@ def try_exercises(run, folder):
     (folder / "task.py").write_bytes((ROOT / "docs/en/exercises/two_phase_commit.py").read_bytes())
     starter = json.loads(run("learn", "task.py", "--json"))["file"]
     assert "has not decided" in run("simulate", starter, "--exercise", "task.py")
+
+    (folder / "store.py").write_bytes((ROOT / "docs/en/exercises/key_value.py").read_bytes())
+    (folder / "abd.py").write_bytes((ROOT / "tests/exercises/key_value_node.py").read_bytes())
+    assert "No failure" in run("simulate", "abd.py", "--exercise", "store.py", "--seeds", "0-1")

@@ -6,9 +6,13 @@ from pathlib import Path
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.explaining.counterexample import tell, tell_story
+from coreto.exercises.explaining.drawing import draw
+from coreto.exercises.explaining.story import story_of
 from coreto.exercises.search import Search
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.tasks.exercise_file import ExerciseFile
 from coreto.exercises.trace import FailureError
 
 ROOT = Path(__file__).parents[2]
@@ -44,6 +48,15 @@ def correct_programs() -> dict[str, str]:
         name = path.stem.replace("_", "-")
         programs[f"{name}, another design" if name in EXERCISES else name] = path.read_text("utf-8")
     return programs
+
+
+def task_search(solution: str, task: str) -> Search:
+    return Search(Solution(Path("mine.py"), solution), ExerciseFile(Path("task.py"), task))
+
+
+def diagram_of(failed: FailedRun, source: str, columns: int = 0) -> list[str]:
+    story = story_of(failed.run, source)
+    return list(draw(tell(failed.run, failed.schedule.node_count, story), columns, tell_story(failed.run, story)))
 
 
 def first_broken_rule(source: str, seeds: Sequence[int] = DEFAULT_SEEDS) -> str | None:

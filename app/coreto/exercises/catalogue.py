@@ -6,6 +6,8 @@ A level is tested with many seeds. Each seed gives these runs, as far as the lev
 2. *Aimed* runs, whose faults wait until a node does something, such as winning an election (`strikes`).
 3. *Brief* runs: aimed runs that follow a hand-made plan against a rare bug (`brief_runs`).
 4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
+5. *Outages*: the blind run again, with a long partition or a lost minority (`outages`).
+6. *Short* runs, which search message orders until their step budget is spent (`short_runs`).
 
 A *source* is a function that draws faults, or a whole run, from a random generator. A *strike* is a group of faults in
 an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. Levels are numbered from 1.
@@ -13,7 +15,7 @@ an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from random import Random
 from typing import NamedTuple
@@ -35,9 +37,13 @@ from coreto.exercises.planning.brief_runs import (
     draw_torn_vote,
 )
 from coreto.exercises.planning.long_runs import draw_absence, draw_conversation
+from coreto.exercises.planning.outages import with_doomed_minority, with_long_partition
 from coreto.exercises.planning.schedule import (
     AIMED_NODE_COUNTS,
-    NODE_COUNTS,
+    DEFAULT_CLUSTER,
+    SMALL_CLUSTER_MAX,
+    Cluster,
+    Crash,
     FaultSource,
     Schedule,
     delays,
@@ -50,6 +56,7 @@ from coreto.exercises.planning.schedule import (
     power_cuts,
     restarts,
 )
+from coreto.exercises.planning.short_runs import with_shuffle
 from coreto.exercises.planning.strikes import (
     DELAY_HARMS,
     DUPLICATE_HARMS,
@@ -70,6 +77,8 @@ _SOURCES_BY_FAULT: dict[str, tuple[FaultSource, ...]] = {
     "restarts": (restarts, power_cuts),
     "partitions": (partitions,),
     "permanent-crashes": (),
+    "long-partitions": (partitions,),
+    "lossy-crashes": (),
 }
 FAULT_NAMES = tuple(_SOURCES_BY_FAULT)
 """The faults that an exercise file can name. They are public, and never change."""
@@ -93,6 +102,16 @@ class OccasionalRun(NamedTuple):
         return seed % self.period == self.period - 1
 
 
+class Outage(NamedTuple):
+    """A variation of the blind run, for the seeds that are multiples of `period`."""
+
+    add_to: Callable[[Random, Schedule], Schedule]
+    period: int
+
+    def is_in(self, seed: int) -> bool:
+        return seed % self.period == 0
+
+
 class Level(NamedTuple):
     """The faults that the nodes must survive. A source that is listed twice is drawn twice as often."""
 
@@ -107,6 +126,9 @@ class Level(NamedTuple):
     place would change what the later ones draw, and a seed would not repeat a failure of an earlier release."""
     fault_names: tuple[str, ...] = ()
     """The faults as an exercise file has named them."""
+    cluster: Cluster = DEFAULT_CLUSTER
+    outages: tuple[Outage, ...] = ()
+    has_short_runs: bool = False
 
     @property
     def harms(self) -> list[Harm]:
@@ -156,40 +178,61 @@ class Exercise(NamedTuple):
         return 1 + len(self._aimed_sources(level_number)) + len(self.levels[level_number - 1].brief_runs)
 
     def count_runs(self, level_number: int, seeds: range) -> int:
-        occasional_runs = self.levels[level_number - 1].occasional_runs
+        """Count all runs but the short ones, whose number depends on the solution."""
+        level = self.levels[level_number - 1]
+        occasional_runs: list[OccasionalRun | Outage] = [*level.occasional_runs, *level.outages]
         occasional_count = sum(run.is_in(seed) for run in occasional_runs for seed in seeds)
         return len(seeds) * self.runs_per_seed(level_number) + occasional_count
 
     def draw_schedules(self, level_number: int, seed: int) -> list[Schedule]:
-        """Return all runs of one seed, in the order in which the search tries them."""
+        """Return all runs of one seed but the short ones, in the order in which the search tries them."""
         schedules = []
         level = self.levels[level_number - 1]
         # If the exercise has clients that post texts, a strike may also hand a node a new one (`REQUEST`).
         harms = level.harms + ([Harm.REQUEST] if self.judge.takes_texts else [])
         random = Random(f"{self.name}/{level_number}/{seed}/aimed")
         for source in self._aimed_sources(level_number):
-            schedules.append(Schedule(seed, random.choice(AIMED_NODE_COUNTS), strikes=source(random, harms)))
+            node_count = random.choice(level.cluster.sizes or AIMED_NODE_COUNTS)
+            schedules.append(Schedule(seed, node_count, strikes=source(random, harms)))
         schedules += [source(random, seed) for source in level.brief_runs]
         schedules += [run.source(random, seed) for run in level.occasional_runs if run.is_in(seed)]
+        schedules = [_on_cluster(schedule, level.cluster) for schedule in schedules]
         if self.judge.has_requests_in_aimed_runs:
             schedules = [self._with_requests(random, schedule) for schedule in schedules]
-        return [self.draw_schedule(level_number, seed), *schedules]
+        blind = self.draw_schedule(level_number, seed)
+        outages = [outage.add_to(random, blind) for outage in level.outages if outage.is_in(seed)]
+        return [blind, *schedules, *outages]
+
+    def short_schedule(self, level_number: int, seed: int, variant: int) -> Schedule:
+        level = self.levels[level_number - 1]
+        schedule = Schedule(seed, min(level.cluster.node_counts), cluster=level.cluster, variant=variant)
+        random = Random(f"{seed}/short/{variant}")
+        return with_shuffle(random, self._with_requests(random, schedule), level.harms)
 
     def draw_schedule(self, level_number: int, seed: int) -> Schedule:
         """Return the blind run of one seed."""
         level = self.levels[level_number - 1]
         random = Random(f"{self.name}/{level_number}/{seed}")
-        schedule = Schedule(seed, random.choice(NODE_COUNTS))
+        schedule = Schedule(seed, random.choice(level.cluster.node_counts), cluster=level.cluster)
         faults = draw_faults(random, schedule.nodes, level.fault_sources)
         if level.has_permanent_crashes:
-            faults += permanent_crashes(random, self.judge.draw_permanent_victims(random, schedule.nodes))
+            faults += permanent_crashes(random, self.judge.pick_permanent_victims(random, schedule))
+        never_crash = level.cluster.never_crash
+        faults = tuple(fault for fault in faults if not (isinstance(fault, Crash) and fault.node in never_crash))
         return self._with_requests(random, replace(schedule, faults=faults))
 
     def _aimed_sources(self, level_number: int) -> tuple[StrikeSource, ...]:
         return self.aimed_runs[min(level_number, len(self.aimed_runs)) - 1]
 
     def _with_requests(self, random: Random, schedule: Schedule) -> Schedule:
-        return replace(schedule, requests=tuple(self.judge.draw_requests(random, schedule)))
+        requests = tuple(self.judge.draw_requests(random, schedule))
+        return replace(schedule, requests=requests, clients=self.judge.client_starts(schedule))
+
+
+def _on_cluster(schedule: Schedule, cluster: Cluster) -> Schedule:
+    """Scripted runs ask for three nodes, which the level may not allow."""
+    is_allowed = schedule.node_count in cluster.node_counts
+    return replace(schedule, cluster=cluster, node_count=schedule.node_count if is_allowed else min(cluster.sizes))
 
 
 def name_in(word: str) -> str:
@@ -206,18 +249,26 @@ def unknown_exercise_sentence(name: str) -> str:
     )
 
 
-def level_with(title: str, faults: Collection[str]) -> Level:
+def level_with(title: str, faults: Collection[str], cluster: Cluster = DEFAULT_CLUSTER) -> Level:
     """Return a level that has these of the `FAULT_NAMES`, and no other fault."""
     names = tuple(name for name in FAULT_NAMES if name in faults)
     sources = [source for name in names for source in _SOURCES_BY_FAULT[name]]
     if "restarts" in faults and "losses" in faults:
         sources.append(forgetful_bridges)
+    outages = []
+    if "long-partitions" in faults:
+        outages.append(Outage(with_long_partition, 4))
+    if partitions in sources and "permanent-crashes" in faults:
+        outages.append(Outage(with_doomed_minority, 10))
     return Level(
         title,
         tuple(sources),
         has_permanent_crashes="permanent-crashes" in faults,
         occasional_runs=(_TEARS,) if "restarts" in faults else (),
         fault_names=names,
+        cluster=cluster._replace(has_lossy_crashes="lossy-crashes" in faults),
+        outages=tuple(outages),
+        has_short_runs=bool(sources) and min(cluster.node_counts) <= SMALL_CLUSTER_MAX,
     )
 
 

@@ -9,6 +9,7 @@ class Node:
     """One process of a distributed system. Override the handlers, and call the actions from them.
 
     Handlers run one at a time, and never wait. A crash erases the node's variables and timers, but not what it stored.
+    If the task gives the node set-up data, such as its neighbours, that is the dict `self.setup`.
     """
 
     exercise: ClassVar[str]

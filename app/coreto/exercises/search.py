@@ -8,18 +8,20 @@ tried after that, because another failure may be shorter to read.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from itertools import zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
 from coreto.exercises.engine.goal import LONG_HOLD_SEED
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Schedule
+from coreto.exercises.planning.short_runs import BUDGET_SHARE, START_UP_STEPS
 from coreto.exercises.shrinking import FailedRun, has_searched_enough, length_of, shrink
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.tasks.loader import load_exercise
-from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send
+from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send, Step
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
@@ -115,13 +117,33 @@ class Search:
 
         A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
         """
+        step_count = 0
         for schedule in self.exercise.draw_schedules(level, seed):
             run = self._checked_run(schedule)
+            step_count += len(run.steps)
             if run.failure is not None or is_repeated:
-                # A run with endless traffic has too many steps to record the state after each.
-                is_flood = run.failure is not None and run.failure.rule == FLOOD
-                _check_repeatable(self.solution, run, self._run(schedule, is_inspected=not is_flood))
+                self._repeat(schedule, run)
             if run.failure is not None:
+                return self._shrink(schedule, run)
+        if not self.exercise.levels[level - 1].has_short_runs:
+            return None
+        return self.test_short_runs(level, seed, BUDGET_SHARE * step_count)
+
+    def test_short_runs(self, level: int, seed: int, step_budget: float) -> FailedRun | None:
+        variant = 0
+        while step_budget > 0:
+            variant += 1
+            schedule = self.exercise.short_schedule(level, seed, variant)
+            run = self._checked_run(schedule)
+            step_budget -= START_UP_STEPS + len(run.steps)
+            if run.failure is None:
+                continue
+            # Pin the faults, so that shrinking can remove them one by one. A pinned fault also hits earlier steps of
+            # the same instant, so occasionally the failure disappears.
+            schedule = replace(schedule, shuffle=None, faults=run.shuffled_faults)
+            run = self._checked_run(schedule)
+            if run.failure is not None:
+                self._repeat(schedule, run)
                 return self._shrink(schedule, run)
         return None
 
@@ -152,6 +174,12 @@ class Search:
             count += sum(isinstance(action, Send) for step in steps for action in step.actions)
         return count / len(COUNTED_SEEDS)
 
+    def _repeat(self, schedule: Schedule, run: Run) -> None:
+        # Floods and large clusters have too many steps to record the state after each.
+        is_flood = run.failure is not None and run.failure.rule == FLOOD
+        is_inspected = not is_flood and schedule.node_count <= SMALL_CLUSTER_MAX
+        _check_repeatable(self.solution, self.exercise.judge, run, self._run(schedule, is_inspected=is_inspected))
+
     def _checked_run(self, schedule: Schedule) -> Run:
         """Raise a mistake of the exercise. Shrinking skips such a run instead: the teacher has not asked for it."""
         run = self._run(schedule)
@@ -179,13 +207,19 @@ class Search:
         return failed_run
 
 
-def _check_repeatable(solution: Solution, first_run: Run, second_run: Run) -> None:
+def _check_repeatable(solution: Solution, judge: type[Judge], first_run: Run, second_run: Run) -> None:
     for first_step, second_step in zip(first_run.steps, second_run.steps, strict=False):
+        if _request_in(first_step) != _request_in(second_step):
+            judge.on_unrepeatable_request()
         for first_action, second_action in zip_longest(first_step.actions, second_step.actions):
             if repr(first_action) != repr(second_action):
                 raise _not_repeatable(solution, (first_action or second_action).line)
     if len(first_run.steps) != len(second_run.steps):
         raise _not_repeatable(solution)
+
+
+def _request_in(step: Step) -> str | None:
+    return repr((step.time, step.node, step.subject)) if step.is_client_request else None
 
 
 def _not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from coreto.exercises.explaining.causes import SHORT_STEPS, relevant_steps
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.planning.schedule import NODE_COUNTS, Crash, Fault, LinkFault, Schedule
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Crash, Fault, LinkFault, Schedule
 from coreto.exercises.planning.strikes import Strike, Victims
 from coreto.exercises.trace import FLOOD, TOO_MANY_REPORTS, Failure, Run
 
@@ -50,13 +50,30 @@ def shrink(
     steps_left = min(max(SHRINK_RUNS * step_count, SHRINK_STEPS_MIN), SHRINK_STEPS_MAX)
     if failure.rule == FLOOD:  # detect the growing traffic early, so that each attempt is short
         schedule = replace(schedule, expects_flood=True)
-    candidates = _simpler_schedules(schedule, judge)
-    while steps_left > 0 and (candidate := next(candidates, None)):
+
+    def fails(candidate: Schedule) -> bool:
+        nonlocal steps_left
         run = simulate(candidate)
         steps_left -= len(run.steps)
-        if run.failure is not None and run.failure.rule == failure.rule:
-            schedule = candidate
-            candidates = _simpler_schedules(schedule, judge)
+        return run.failure is not None and run.failure.rule == failure.rule
+
+    if schedule.variant:  # a short run has dozens of faults, too many to start over after each removal
+        for fault in reversed(schedule.faults):
+            fewer = replace(schedule, faults=tuple(other for other in schedule.faults if other is not fault))
+            if steps_left > 0 and fails(fewer):
+                schedule = fewer
+
+    # If the bug needs a fault, a run that fails without one has lost a request that any solution needs.
+    needs_fault = judge.may_need_requests and schedule.has_faults and not fails(_without_faults(schedule))
+    candidates = _simpler_schedules(schedule, judge, failure)
+    while steps_left > 0 and (candidate := next(candidates, None)):
+        if not fails(candidate):
+            continue
+        has_other_requests = (candidate.requests, candidate.clients) != (schedule.requests, schedule.clients)
+        if needs_fault and has_other_requests and fails(_without_faults(candidate)):
+            continue
+        schedule = candidate
+        candidates = _simpler_schedules(schedule, judge, failure)
     return schedule
 
 
@@ -69,25 +86,46 @@ def has_searched_enough(failed_runs: list[FailedRun], seed: int) -> bool:
     newest = failed_runs[-1]
     if len(failed_runs) >= FAILURES_MAX or seed >= failed_runs[0].schedule.seed + EXTRA_SEEDS:
         return True
-    if newest.failure.rule in COSTLY_RULES:
+    if newest.failure.rule in COSTLY_RULES or newest.schedule.node_count > SMALL_CLUSTER_MAX:
         return True
     return length_of(newest) <= SHORT_STEPS
 
 
-def _simpler_schedules(schedule: Schedule, judge: type[Judge]) -> Iterator[Schedule]:
+def _simpler_schedules(schedule: Schedule, judge: type[Judge], failure: Failure) -> Iterator[Schedule]:
     """Yield schedules with less in them. Within each kind, those that remove the most come first."""
-    if schedule.node_count > min(NODE_COUNTS):
-        yield _without_highest_node(schedule, judge)
+    if smaller_counts := [count for count in schedule.cluster.node_counts if count < schedule.node_count]:
+        if schedule.node_count > SMALL_CLUSTER_MAX:
+            yield _with_fewer_nodes(schedule, min(smaller_counts), judge)
+        yield _with_fewer_nodes(schedule, max(smaller_counts), judge)
     for start, stop in _slices(len(schedule.faults)):
         yield replace(schedule, faults=schedule.faults[:start] + schedule.faults[stop:])
-    if judge.can_omit_requests(schedule):
-        for start, stop in _slices(len(schedule.requests)):
-            yield replace(schedule, requests=schedule.requests[:start] + schedule.requests[stop:])
+    if schedule.cluster.has_lossy_crashes:
+        yield replace(schedule, cluster=schedule.cluster._replace(has_lossy_crashes=False))
+    if not failure.needs_all_requests and judge.can_omit_requests(schedule):
+        yield from _with_fewer_requests(schedule, judge)
     for start, stop in _slices(len(schedule.strikes)):
         yield replace(schedule, strikes=schedule.strikes[:start] + schedule.strikes[stop:])
     for index, strike in enumerate(schedule.strikes):
         for simpler in _simpler_strikes(strike):
             yield replace(schedule, strikes=(*schedule.strikes[:index], simpler, *schedule.strikes[index + 1 :]))
+
+
+def _without_faults(schedule: Schedule) -> Schedule:
+    return replace(schedule, faults=(), strikes=())
+
+
+def _with_fewer_requests(schedule: Schedule, judge: type[Judge]) -> Iterator[Schedule]:
+    """Keep what a task starts at 0 s, which is often its set-up, and its final requests, which its checks rely on.
+
+    A client is removed whole: cut short, it might take a lock and never release it.
+    """
+    requests, clients = schedule.requests, schedule.clients
+    kept_count = sum(request.time == 0 for request in requests) if judge.may_need_requests else 0
+    for start, stop in _slices(len(requests) - kept_count):
+        yield replace(schedule, requests=requests[: kept_count + start] + requests[kept_count + stop :])
+    for client in reversed(clients):
+        if client.time not in (0, None):
+            yield replace(schedule, clients=tuple(other for other in clients if other != client))
 
 
 def _simpler_strikes(strike: Strike) -> Iterator[Strike]:
@@ -108,11 +146,12 @@ def _slices(length: int) -> Iterator[tuple[int, int]]:
         size //= 2
 
 
-def _without_highest_node(schedule: Schedule, judge: type[Judge]) -> Schedule:
-    node = schedule.node_count
-    faults = tuple(fault for fault in schedule.faults if not _involves(fault, node))
-    smaller = replace(schedule, node_count=node - 1)
-    smaller = replace(smaller, requests=tuple(judge.requests_for_fewer_nodes(smaller)))
+def _with_fewer_nodes(schedule: Schedule, node_count: int, judge: type[Judge]) -> Schedule:
+    removed = schedule.nodes[node_count:]
+    faults = tuple(fault for fault in schedule.faults if not any(_involves(fault, node) for node in removed))
+    smaller = replace(schedule, node_count=node_count)
+    requests = tuple(judge.requests_for_fewer_nodes(smaller))
+    smaller = replace(smaller, requests=requests, clients=judge.client_starts(smaller))
     # Drop the permanent crashes, which could make the goal impossible: fewer nodes tolerate fewer of them, and in the
     # Berkeley exercise a victim could now be the highest node, which must stay up to coordinate.
     return replace(smaller, faults=tuple(fault for fault in faults if not _is_permanent(fault)))

@@ -12,6 +12,8 @@ from enum import Enum
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from coreto.exercises.planning.schedule import Fault
+
 
 @dataclass(slots=True)
 class Send:
@@ -25,10 +27,12 @@ class Send:
     is_duplicated: bool = False
     is_cut_off: bool = False
     """Whether a partition that began later has lost the message, or its duplicate, on its way."""
+    is_lost_in_crash: bool = False
+    """The same, for a crash of the sender."""
 
     @property
     def never_arrives(self) -> bool:
-        return self.is_lost or (self.is_cut_off and not self.is_duplicated)
+        return self.is_lost or ((self.is_cut_off or self.is_lost_in_crash) and not self.is_duplicated)
 
 
 @dataclass(slots=True)
@@ -159,9 +163,11 @@ class Failure(NamedTuple):
     texts: tuple[str, ...] = ()
     """The chat messages that the sentence is about: one that was lost or doubled, and perhaps one that took its
     place."""
-    reports: tuple[Report | None, ...] = ()
-    """For each step of the evidence: the report that is meant, or None for the step itself. If this is empty, each
-    step's last report is meant."""
+    reports: tuple[Report | Send | None, ...] = ()
+    """For each step of the evidence: the report or message that is meant, or None for the step itself. If this is
+    empty, each step's last report is meant."""
+    needs_all_requests: bool = False
+    """Set for a failure about traffic: with fewer requests, even a correct solution may exceed a per-request budget."""
 
     @property
     def is_from_judge(self) -> bool:
@@ -175,6 +181,8 @@ class Run(NamedTuple):
     steps: list[Step]
     failure: Failure | None
     end_time: float = 0.0
+    shuffled_faults: tuple[Fault, ...] = ()
+    """The faults that a short run injected."""
 
 
 class FailureError(Exception):

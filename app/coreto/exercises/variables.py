@@ -51,6 +51,7 @@ def _describe_collection(
         return "{" + ", ".join(texts + rest) + "}"
     texts = [describe(item, depth + 1) for item in islice(items, ITEMS_MAX)]
     if isinstance(items, set | frozenset):
-        return "{" + ", ".join(sorted(texts) + rest) + "}" if items else "set()"
+        texts.sort(key=lambda text: (len(text) if text.isdigit() else 0, text))  # node 2 before node 10
+        return "{" + ", ".join(texts + rest) + "}" if items else "set()"
     opening, closing = "()" if isinstance(items, tuple) else "[]"
     return opening + ", ".join(texts + rest) + closing

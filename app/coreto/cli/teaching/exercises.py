@@ -14,7 +14,7 @@ import msgspec
 
 from coreto.cli.printing import CountingLine, columns, fits_screen, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
-from coreto.cli.teaching.own_exercise import OwnExercise, simulate_command
+from coreto.cli.teaching.own_exercise import OwnExercise, node_count_text, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
 from coreto.exercises.explaining.drawing import draw, draw_story
@@ -184,12 +184,16 @@ class _Session:
         if self._is_debugging:
             tried = _("No failure with seed {seed}.", seed=self._seeds[0])
         else:
+            levels = [self._exercise.levels[number - 1] for number in self._passed_levels]
             tried = _(
-                "No failure in {runs} runs: seeds {first} to {last} of each level above, with 3 to 5 nodes.",
+                "No failure in {runs} runs: seeds {first} to {last} of each level above, with {nodes}.",
+                nodes=node_count_text([count for level in levels for count in level.cluster.node_counts]),
                 runs=sum(self._exercise.count_runs(level, self._seeds) for level in self._passed_levels),
                 first=self._seeds[0],
                 last=self._seeds[-1],
             )
+            if any(level.has_short_runs for level in levels):
+                tried += " " + _("Additional short runs tried other message orders.")
         _print("", *_wrap(tried + " " + _("This is no proof: another order of events may still break your code.")))
         if self._exercise.blind_spot:
             _print(*_wrap(_(self._exercise.blind_spot)))

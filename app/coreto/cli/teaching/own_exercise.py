@@ -6,13 +6,14 @@ import os
 import shlex
 import subprocess
 import sys
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
-from coreto.exercises.catalogue import EXERCISES, Exercise, name_in, unknown_exercise_sentence
+from coreto.exercises.catalogue import EXERCISES, Exercise, Level, name_in, unknown_exercise_sentence
 from coreto.exercises.student_code.source_files import read_source
 from coreto.exercises.tasks.exercise_file import ExerciseFile
 from coreto.exercises.trace import FailureError
@@ -27,6 +28,8 @@ _FAULT_WORDS = {
     "restarts": N_("crashes and restarts"),
     "partitions": N_("partitions"),
     "permanent-crashes": N_("nodes that stay down"),
+    "long-partitions": N_("partitions of 30 s or more"),
+    "lossy-crashes": N_("crashes that lose messages already sent"),
 }
 _IDLE_NODE = "from coreto import Node\nclass Idle(Node): pass\n"
 _STARTER = '''"""{text}
@@ -62,8 +65,8 @@ class OwnExercise(NamedTuple):
         """Return the task's text, and each level with its faults."""
         lines = [*self.exercise.text.split("\n"), ""]
         for number, level in enumerate(self.exercise.levels, 1):
-            faults = ", ".join(_(_FAULT_WORDS[name]) for name in level.fault_names)
-            lines.append(self.exercise.level_heading(number) + (f" ({faults})" if faults else ""))
+            details = "; ".join(_level_details(level))
+            lines.append(self.exercise.level_heading(number) + (f" ({details})" if details else ""))
         return lines
 
     def starter(self) -> str:
@@ -75,6 +78,24 @@ class OwnExercise(NamedTuple):
         )
         text = "\n".join(lines).replace("\\", "\\\\").replace('"""', r"\"\"\"").replace("\0", r"\0")
         return _STARTER.format(text=text, name=self.exercise.name)
+
+
+def node_count_text(counts: Collection[int]) -> str:
+    if min(counts) == max(counts):
+        return _("{count} nodes", count=min(counts))
+    return _("{first} to {last} nodes", first=min(counts), last=max(counts))
+
+
+def _level_details(level: Level) -> Iterator[str]:
+    cluster = level.cluster
+    if cluster.sizes:
+        yield node_count_text(cluster.sizes)
+    if level.fault_names:
+        yield ", ".join(_(_FAULT_WORDS[name]) for name in level.fault_names)
+    if cluster.max_permanent_crashes and level.has_permanent_crashes:
+        yield _("permanent crashes: at most {count}", count=cluster.max_permanent_crashes)
+    if cluster.never_crash:
+        yield _("nodes that never crash: {nodes}", nodes=", ".join(map(str, sorted(cluster.never_crash))))
 
 
 def simulate_command(solution: Path | str, own: OwnExercise | None, *flags: str) -> str:

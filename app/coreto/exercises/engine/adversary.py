@@ -35,6 +35,7 @@ from coreto.exercises.planning.schedule import (
     DELAY_MAX,
     DELAY_MIN,
     DOWNTIME_MAX,
+    INSTANT,
     LATENCY_MAX,
     LINK_FAULT_SECONDS_MAX,
     LONG_DOWNTIME_MAX,
@@ -59,8 +60,6 @@ ANSWER_SECONDS = LATENCY_MAX + 0.01
 
 _AFTER_RESTART = QUICK_DOWNTIME + 0.01
 """A held or replayed message should arrive this long after a strike, when a briefly crashed node is up again."""
-INSTANT = 0.001
-"""The duration of a fault that is meant for one handler's messages."""
 
 
 class World(Protocol):
@@ -107,6 +106,7 @@ class Adversary:
         self._scheduler = world.scheduler
         self._network = world.network
         self._nodes = world.judge.schedule.nodes
+        self._never_crash = world.judge.schedule.cluster.never_crash
         strikes = world.judge.schedule.strikes
         self._strikes = [strike for strike in strikes if not strike.occurrence]
         self._reflexes = {(strike.cue, strike.occurrence): strike for strike in strikes if strike.occurrence}
@@ -220,7 +220,7 @@ class Adversary:
         if victims is Victims.ACTOR:
             return [actor]
         others = [node for node in self._nodes if node not in (actor, partner)]
-        start = rotation % len(others)
+        start = rotation % len(others) if others else 0
         others = ([] if partner is None else [partner]) + others[start:] + others[:start]
         # With an odd number of nodes, `(n - 1) // 2` and `n // 2` are equal. Of four nodes, `MINORITY` takes two, the
         # most that are no majority. `BYSTANDERS` takes one, so that the rest still are a majority.
@@ -237,6 +237,8 @@ class Adversary:
 
     def _cut_handler_off(self, actor: int, move: Move, rotation: int) -> None:
         """If the move crashes the actor inside its handler, undo the rest of the handler, and crash the actor first."""
+        if actor in self._never_crash:
+            return
         if move.harm is Harm.INTERRUPT:
             self._world.interrupt(actor)
         elif move.harm is Harm.TEAR:
@@ -317,6 +319,7 @@ class Adversary:
                     self._network.copy(step, action, delay)
         # Node 0 stands for the network, here and in `_begin`.
         steps.insert(start, Step(sent_time, StepKind.NETWORK, 0, fault))
+        self._network.fault_steps.append(steps[start])
         self._last_arrival = max(self._last_arrival, fault.end)
 
     def _old_arrivals(self, node: int) -> list[Step]:
@@ -340,7 +343,7 @@ class Adversary:
 
     def _crash(self, node: int, move: Move) -> None:
         # `up_since` has only the nodes that are up.
-        if node in self._world.judge.up_since:
+        if node in self._world.judge.up_since and node not in self._never_crash:
             self._world.crash(node)
             # The restart is a step of its own, and must not run inside the step of a strike.
             restart = partial(self._scheduler.after, 0.0, partial(self._world.restart, node))

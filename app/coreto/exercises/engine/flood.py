@@ -23,6 +23,8 @@ BUSY_ACTIONS = 1000
 """More actions than this in one tick are busy traffic. Our own solutions of the exercises stay below 200."""
 ACTIONS_PER_TICK_MAX = 20_000
 """Only messages or timers that multiply reach this, or a timer of almost 0 s that keeps setting itself."""
+ACTIONS_PER_NODE_MAX = 4000
+"""Raises that limit for more than five nodes."""
 GROWING_SECONDS_MAX = 5
 GROWTH_MIN = 1.02
 """Without faults, busy traffic that grows by this factor in each of `GROWING_SECONDS_MAX` seconds is a flood."""
@@ -34,7 +36,8 @@ _TICKS_PER_SECOND = round(1 / TICK_SECONDS)
 class FloodGuard:
     """Counts the actions of all nodes. With `expects_flood`, growth is a flood even before the traffic is busy."""
 
-    def __init__(self, *, expects_flood: bool = False) -> None:
+    def __init__(self, *, expects_flood: bool = False, node_count: int = 0) -> None:
+        self._actions_max = max(ACTIONS_PER_TICK_MAX, ACTIONS_PER_NODE_MAX * node_count)
         self._expects_flood = expects_flood
         self.was_busy = False
         self._action_count = 0
@@ -57,11 +60,11 @@ class FloodGuard:
             return
         self._counts_by_line[line] += causes_step
         # The failure names the line that raises it, so wait until the line that causes the most steps runs again.
-        if self._action_count > ACTIONS_PER_TICK_MAX and line == self._busiest_line():
+        if self._action_count > self._actions_max and line == self._busiest_line():
             sentence = _(
                 "This is a flood: more than {count} messages, timers and other actions in {seconds} s. "
                 "Does each message cause more messages, or is a timer too short?",
-                count=ACTIONS_PER_TICK_MAX,
+                count=self._actions_max,
                 seconds=TICK_SECONDS,
             )
             raise Misuse(FLOOD, sentence)

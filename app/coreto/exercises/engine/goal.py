@@ -44,7 +44,7 @@ class GoalWatch:
 
     def has_held(self, now: float, longest_timer: float) -> bool:
         """Return whether the run may end. Raise `FailureError` if the goal is missing after its deadline."""
-        calm_since = max(self._judge.faults_end, self._judge.schedule.end)
+        calm_since = self._judge.calm_since()
         if now < calm_since:
             return False
         deadline = calm_since + self._goal_seconds

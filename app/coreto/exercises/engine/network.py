@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from random import Random
 from typing import NamedTuple
 
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition, Schedule
@@ -19,6 +21,12 @@ class _HeldMessage(NamedTuple):
     """When it would have arrived without the fault."""
 
 
+class _LossyCrash(NamedTuple):
+    time: float
+    deliveries_left: dict[int, float]
+    """Per receiver, how many of the messages in flight still arrive. A link loses only its last ones, as TCP would."""
+
+
 class Network:
     """Delivers each message after its link's latency, unless a fault loses, delays or duplicates it.
 
@@ -30,6 +38,11 @@ class Network:
     def __init__(self, schedule: Schedule, scheduler: Scheduler, receive: Callable[[Step, Send], None]) -> None:
         self.may_duplicate = True
         """False once the traffic is heavy; `flood` explains why."""
+        self.sent: list[tuple[Step, Send]] = []
+        self.fault_steps: list[Step] = []
+        """Every message and network fault so far, for a task's checks."""
+        self._schedule = schedule
+        self._crashes: dict[int, list[_LossyCrash]] = {}
         self._scheduler = scheduler
         self._receive = receive
         self._latencies = {(one, two): schedule.latency(one, two) for one in schedule.nodes for two in schedule.nodes}
@@ -42,7 +55,17 @@ class Network:
         if _is_duplication(fault_step) and not self.may_duplicate:
             return False
         self._list_of(fault_step).append(fault_step)
+        self.fault_steps.append(fault_step)
         return True
+
+    def lose_messages_from(self, node: int) -> None:
+        """Let a crashed node's undelivered messages reach no receiver, one, or a random number of them."""
+        crashes = self._crashes.setdefault(node, [])
+        random = Random(f"{self._schedule.random_seed}/crash/{node}/{len(crashes)}")
+        others = [other for other in self._schedule.nodes if other != node]
+        reached = random.sample(others, random.choice((0, 1, random.randint(1, len(others)))))
+        deliveries = {receiver: random.choice((1, math.inf, math.inf)) for receiver in reached}
+        crashes.append(_LossyCrash(self._scheduler.now, deliveries))
 
     def stop_duplicating(self) -> None:
         self.may_duplicate = False
@@ -81,6 +104,7 @@ class Network:
 
         If faults overlap, a loss wins. Of several delays, or several duplications, the one that began last applies.
         """
+        self.sent.append((step, send))
         if not self._link_faults and not self._partitions:
             self._scheduler.after(self._latencies[step.node, send.receiver], partial(self._deliver, step, send))
             return
@@ -114,10 +138,20 @@ class Network:
 
     def _deliver(self, cause: Step, send: Send) -> None:
         # A partition also loses the messages that were already on their way when it began.
-        if not self._partitions or not self._is_cut(cause.node, send.receiver):
-            self._receive(cause, send)
-        else:
+        if self._partitions and self._is_cut(cause.node, send.receiver):
             send.is_cut_off = True
+        elif self._crashes and not self._survives_crash(cause, send.receiver):
+            send.is_lost_in_crash = True
+        else:
+            self._receive(cause, send)
+
+    def _survives_crash(self, cause: Step, receiver: int) -> bool:
+        """Count a message against the first crash of its sender since it was sent, if there was one."""
+        for time, deliveries_left in self._crashes.get(cause.node, ()):
+            if time >= cause.time:
+                deliveries_left[receiver] = deliveries_left.get(receiver, 0) - 1
+                return deliveries_left[receiver] >= 0
+        return True
 
     def _is_cut(self, sender: int, receiver: int) -> bool:
         now = self._scheduler.now

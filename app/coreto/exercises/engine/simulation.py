@@ -19,8 +19,9 @@ from coreto.exercises.engine.adversary import Adversary
 from coreto.exercises.engine.flood import TICK_SECONDS, FloodGuard, with_evidence
 from coreto.exercises.engine.goal import GoalWatch
 from coreto.exercises.engine.network import Network
+from coreto.exercises.engine.shuffler import Shuffler
 from coreto.exercises.judges.judge import Judge
-from coreto.exercises.planning.schedule import TRIGGER_SECONDS, Crash, Request, Schedule, Trigger
+from coreto.exercises.planning.schedule import TRIGGER_SECONDS, Crash, Fault, LinkFault, Request, Schedule, Trigger
 from coreto.exercises.student_code.node_driver import NodeDriver, unpack
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.trace import (
@@ -64,7 +65,8 @@ def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False) ->
         if failure.rule == FLOOD:
             failure = with_evidence(failure, simulation.steps, solution.handler_lines())
     solution.check_nothing_is_shared()
-    return Run(simulation.steps, failure, simulation.scheduler.now)
+    shuffled_faults = tuple(simulation.shuffler.faults) if simulation.shuffler else ()
+    return Run(simulation.steps, failure, simulation.scheduler.now, shuffled_faults)
 
 
 class _Simulation:
@@ -78,19 +80,33 @@ class _Simulation:
         self.steps: list[Step] = []
         self.judge = judge
         self.network = Network(self.schedule, self.scheduler, self._deliver)
-        self.flood_guard = FloodGuard(expects_flood=self.schedule.expects_flood)
+        self.flood_guard = FloodGuard(expects_flood=self.schedule.expects_flood, node_count=self.schedule.node_count)
         self.longest_timer = 0.0
         """The longest timer that any node has set so far, in seconds."""
         self.adversary = Adversary(self) if self.schedule.strikes else None
+        self.shuffler = Shuffler(self.schedule, self._inject) if self.schedule.shuffle else None
         self._is_inspected = is_inspected
         self._hosts = {node: _Host(self, node) for node in self.schedule.nodes}
 
     def run(self) -> None:
         """Return if the run passes; raise `FailureError` if it fails."""
         self._plan()
+        self.judge.attach(self)
+        if self.schedule.stop_time is None:
+            self._run_until_goal()
+        else:
+            self._run_briefly(self.schedule.stop_time)
+
+    def _run_briefly(self, stop_time: float) -> None:
+        while self.scheduler.now < stop_time and (self.shuffler is None or self.shuffler.steps_left > 0):
+            self._tick()
+            self.flood_guard.tick(is_calm=False)
+
+    def _run_until_goal(self) -> None:
         goal_watch = GoalWatch(self.judge)
         while True:
             self._tick()
+            self.judge.on_tick()
             # A flood is traffic that gets out of hand. A tick is calm if it began after the last fault had ended.
             self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= self.judge.faults_end)
             is_growing = self.flood_guard.is_growing()
@@ -136,6 +152,16 @@ class _Simulation:
         for request in self.schedule.requests:
             self.scheduler.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
 
+    def _inject(self, fault: Fault) -> None:
+        """Add one of the shuffler's faults. A link fault starts at once, to affect the running step's messages."""
+        if isinstance(fault, LinkFault):
+            self.network.forget_past_faults()
+            self._begin(Step(fault.time, StepKind.NETWORK, 0, fault))
+        elif isinstance(fault, Crash):
+            self.scheduler.at(fault.time, partial(self._hosts[fault.node].plan_crash, fault))
+        else:
+            self.scheduler.at(fault.time, partial(self._begin, Step(fault.time, StepKind.NETWORK, 0, fault)))
+
     def _begin(self, fault_step: Step) -> None:
         if self.network.add(fault_step):
             self.record(fault_step)
@@ -178,7 +204,8 @@ class _Host:
         self._flood_guard = simulation.flood_guard
         self._id = node_id
         self._clock_at_start = simulation.schedule.clock_at_start(node_id)
-        self._driver = NodeDriver(simulation.solution, self, simulation.schedule, node_id)
+        setup = simulation.judge.setup.get(node_id)
+        self._driver = NodeDriver(simulation.solution, self, simulation.schedule, node_id, setup)
         self._disk: dict[str, bytes] = {}
         self._timers: dict[str, SetTimer] = {}
         self._step = Step(0.0, StepKind.START, node_id)
@@ -222,6 +249,8 @@ class _Host:
         step = Step(self._scheduler.now, StepKind.CRASH, self._id, self._prevented_store)
         self._driver.crash()
         self._timers.clear()
+        if self._simulation.schedule.cluster.has_lossy_crashes:
+            self._simulation.network.lose_messages_from(self._id)
         self._planned_crash = None
         self._prevented_store = None
         self._simulation.record(step)
@@ -304,6 +333,8 @@ class _Host:
         self._has_sent_or_reported = self._has_stored = False
         failure = self._driver.handle(step)
         has_struck = failure is None and adversary is not None and adversary.aim(step)
+        if simulation.shuffler is not None:
+            simulation.shuffler.on_step(step)
         crash = self._planned_crash
         if crash is not None and step.time > crash.time + TRIGGER_SECONDS:
             crash = self._planned_crash = None

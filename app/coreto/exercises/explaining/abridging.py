@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
-from coreto.exercises.explaining.causes import SHORT_STEPS, WHOLE_STEPS_MAX
+from coreto.exercises.explaining.causes import LOSSES_MAX, SHORT_STEPS, WHOLE_STEPS_MAX
 from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import FAULT_KINDS, StepKind
 
 CAUSES_MAX = 2
@@ -35,11 +36,15 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
         kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
     else:
         others = _without_repeated_rounds(steps, by_number)
-        if len(others) > WHOLE_STEPS_MAX:
-            # Still too long. Keep what explains the end: the messages behind the evidence, the last change of each
-            # variable, and the last steps.
+        # A round may repeat the lines of an earlier one and still be wrong, so keep the messages behind the evidence.
+        kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
+        if len(steps[0].nodes) > SMALL_CLUSTER_MAX:
+            kept.update([step.number for step in steps if step.lost_receivers][:LOSSES_MAX])
+            named_nodes = {step.node for step in steps if step.is_evidence}
+            others = [step for step in others if step.node in named_nodes][-LAST_STEPS:]
+        elif len(others) > WHOLE_STEPS_MAX:
+            # Still too long. Keep what explains the end: the last change of each variable, and the last steps.
             last_changes = {(step.node, name): step for step in others for name in step.changes}
-            kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
             others = [*last_changes.values(), *others[-LAST_STEPS:]]
         kept |= {step.number for step in others}
     return [step for step in steps if step.number in kept]

@@ -22,12 +22,15 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Hashable, Iterable, Iterator
 
 from coreto.exercises.explaining.repetition import Loop, find_loop, path_of
-from coreto.exercises.trace import FAULT_KINDS, Report, Run, Step, StepKind
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
+from coreto.exercises.trace import FAULT_KINDS, Report, Run, Send, Step, StepKind
 
 SHORT_STEPS = 12
 """A diagram of up to this many steps counts as short: it is read at a glance."""
 WHOLE_STEPS_MAX = 40
 """A counterexample of up to this many steps is shown whole."""
+FOCUS_NODES_MAX = 3
+LOSSES_MAX = 2
 LAST_STEPS_PER_NODE = 3
 """How many steps are shown of a node that has failed to do something."""
 
@@ -38,7 +41,7 @@ def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
     With `is_abridged`, a long way into a loop is shortened, so that the reader still finds the round.
     """
     assert run.failure is not None
-    roots = [*run.failure.evidence, *last_timer_steps(run), *_interrupted_steps(run)]
+    roots = [*run.failure.evidence, *last_timer_steps(run), *_interrupted_steps(run), *_first_losses(run)]
     if loop := loop_of(run):
         way_in = _way_into(loop, run, roots)
         if is_abridged:
@@ -56,6 +59,16 @@ def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
             if len(more_steps) <= SHORT_STEPS:
                 roots, steps = more_roots, more_steps
     return [step for step in run.steps if step in steps]
+
+
+def nodes_in_focus(run: Run) -> set[int]:
+    """Return the nodes whose state a missed goal shows: all of a small cluster, or a few that the failure names."""
+    assert run.failure is not None
+    nodes = {step.node for step in run.steps} - {0}
+    if len(nodes) <= SMALL_CLUSTER_MAX:
+        return nodes
+    named_nodes = nodes & {step.node for step in run.failure.evidence}
+    return set(sorted(named_nodes or nodes)[:FOCUS_NODES_MAX])
 
 
 def loop_of(run: Run) -> Loop | None:
@@ -161,15 +174,33 @@ def _interrupted_steps(run: Run) -> Iterator[Step]:
         last_steps[step.node] = step
 
 
+def _first_losses(run: Run) -> list[Step]:
+    """Return the first steps that lose a message after a request that a task's check has named.
+
+    If a later read misses that request's value, following causes backwards can't show where the value got lost.
+    """
+    assert run.failure is not None
+    is_teachers_check = bool(run.failure.reports)
+    request_times = [step.time for step in run.failure.evidence if step.is_client_request]
+    if not is_teachers_check or not request_times:
+        return []
+    start = min(request_times)
+    return [step for step in run.steps if step.time >= start and _loses_message(step)][:LOSSES_MAX]
+
+
+def _loses_message(step: Step) -> bool:
+    return any(isinstance(action, Send) and action.never_arrives for action in step.actions)
+
+
 def _last_lives(run: Run) -> list[list[Step]]:
-    """Return a list for each node that is up at the end: its current *life*, the steps since it last started."""
+    """Return the current *life* of each of the `nodes_in_focus` that is up: its steps since it last started."""
     steps_by_node: dict[int, list[Step]] = {}
     for step in run.steps:
         if step.kind is StepKind.CRASH:
             steps_by_node.pop(step.node, None)
         elif step.kind is not StepKind.NETWORK:
             steps_by_node.setdefault(step.node, []).append(step)
-    return [steps_by_node[node] for node in sorted(steps_by_node)]
+    return [steps_by_node[node] for node in sorted(nodes_in_focus(run) & steps_by_node.keys())]
 
 
 def _has_report(steps: list[Step]) -> bool:

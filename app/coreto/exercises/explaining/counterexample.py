@@ -23,6 +23,7 @@ from coreto.exercises.explaining.causes import (
     is_first_timer,
     last_timer_steps,
     loop_of,
+    nodes_in_focus,
     relevant_steps,
     steps_of_stuck_nodes,
 )
@@ -312,9 +313,10 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
         return
     stop = run.steps.index(loop.round[-1]) + 1 if loop else len(run.steps)
     states = {step.node: step.state for step in run.steps[:stop] if step.state}
+    shown_nodes = nodes_in_focus(run)
     last_states = {step.node: step.state for step in run.steps if step.state}
     for node, state in sorted(states.items()):
-        if not state.is_up or not state.variables:
+        if node not in shown_nodes or not state.is_up or not state.variables:
             continue
         if loop:
             sentence = _("Node {node} after the round: {values}.", node=node, values=_assignments(state.variables))
@@ -454,6 +456,8 @@ def _action_sentence(actions: list[Action]) -> str:
 def _receiver_text(send: Send) -> str:
     if send.is_lost:
         return _("{node} (lost)", node=send.receiver)
+    if send.never_arrives and send.is_lost_in_crash:
+        return _("{node} (lost in the sender's crash)", node=send.receiver)
     if send.never_arrives:
         return _("{node} (lost on its way, in a partition)", node=send.receiver)
     return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)

@@ -6,6 +6,8 @@
 
 `!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a fault of the network, and ⋮ steps that are
 left out. `counterexample` has written the sentences. `draw_story` prints the summary that `story` has made.
+
+A large cluster's lanes would leave no room for the text, so it gets a single column instead, such as `12 ▶  7`.
 """
 
 from __future__ import annotations
@@ -14,11 +16,13 @@ from collections.abc import Iterator, Sequence
 
 from coreto.exercises.explaining.abridging import abridged
 from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import StepKind
 from coreto.output.line_wrapping import wrap_text
 from coreto.texts import _
 
 LANE_WIDTH = 4
+NODE_COLUMN_WIDTH = 7
 MARGIN = " " * 13
 """Room for the number and the time of a step."""
 TEXT_WIDTH_MIN = 30
@@ -29,9 +33,8 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
     if not steps:
         return
     node_numbers = range(1, len(steps[0].nodes) + 1)
-    yield (
-        _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers).rstrip()
-    )
+    heading = _("node").rjust(len(MARGIN) - 2) + "  " + "".join(str(node).ljust(LANE_WIDTH) for node in node_numbers)
+    yield heading.rstrip() if _has_lanes(steps[0]) else MARGIN + _("node").rjust(NODE_COLUMN_WIDTH)
     told_count = len(steps)
     steps = abridged(steps, story)
     previous_number = 0
@@ -68,7 +71,12 @@ def _text_width(columns: int, used_columns: int) -> int:
 
 
 def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
-    idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
+    if _has_lanes(step):
+        idle_lanes = "".join(("│" if node.is_up else "·").ljust(LANE_WIDTH) for node in step.nodes)
+        event_lanes = _lanes_with_event(step, idle_lanes)
+    else:
+        event_lanes = _node_column(step).rjust(NODE_COLUMN_WIDTH) + "  "
+        idle_lanes = " " * len(event_lanes)
     text_width = _text_width(columns, len(MARGIN) + len(idle_lanes))
     sentence = step.sentence
     if step.cause is not None:
@@ -78,9 +86,22 @@ def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
     for detail in filter(None, (changes, *step.actions, step.path)):
         texts += wrap_text("  " + detail, text_width, "    ")
     mark = "!" if step.is_evidence else " "
-    yield f"{mark}{step.number:>3} {step.time:6.3f}  {_lanes_with_event(step, idle_lanes)}{texts[0]}"
+    yield f"{mark}{step.number:>3} {step.time:6.3f}  {event_lanes}{texts[0]}"
     for text in texts[1:]:
         yield MARGIN + idle_lanes + text
+
+
+def _has_lanes(step: ToldStep) -> bool:
+    return len(step.nodes) <= SMALL_CLUSTER_MAX
+
+
+def _node_column(step: ToldStep) -> str:
+    if step.kind == StepKind.NETWORK.value:
+        return "~" * NODE_COLUMN_WIDTH
+    if step.sender is not None:
+        return f"{step.sender} ▶ {step.node:>2}"
+    mark = "✗" if step.kind == StepKind.CRASH.value else "●"
+    return f"{mark} {step.node:>2}"
 
 
 def _lanes_with_event(step: ToldStep, idle_lanes: str) -> str:

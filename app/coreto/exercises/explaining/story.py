@@ -381,7 +381,9 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
     """Yield the steps that the judge has named. None is decisive: the bug shows there, but may lie anywhere before."""
     reports = failure.reports or [_last_report(step) if _reports(step) else None for step in failure.evidence]
     for step, report in sorted(zip(failure.evidence, reports, strict=True), key=lambda pair: pair[0].time):
-        if report is not None:
+        if isinstance(report, Send):
+            sentence = _send_sentence(step, report)
+        elif report is not None:
             sentence = _report_sentence(step, report)
         elif step.kind is StepKind.REQUEST:
             sentence = _(
@@ -399,16 +401,19 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
 def _send_event(arrival: Step, subject: str = "") -> Event:
     """Return the event of sending the message that arrives in this step."""
     assert arrival.cause is not None
-    message = describe(unpack(arrival.subject.packed))
+    return Event(arrival.cause, arrival.subject.line, _send_sentence(arrival.cause, arrival.subject, subject))
+
+
+def _send_sentence(step: Step, send: Send, subject: str = "") -> str:
+    message = describe(unpack(send.packed))
     if len(message) > VALUE_CHARACTERS_MAX:  # keep its numbers, and write … for its lists
-        message = describe(unpack(arrival.subject.packed), depth=DEPTH_MAX - 1)
-    sentence = _(
+        message = describe(unpack(send.packed), depth=DEPTH_MAX - 1)
+    return _(
         "{subject} sends {message} to node {receiver}",
-        subject=subject or _("node {node}", node=arrival.cause.node),
+        subject=subject or _("node {node}", node=step.node),
         message=_short(message),
-        receiver=arrival.node,
+        receiver=send.receiver,
     )
-    return Event(arrival.cause, arrival.subject.line, sentence)
 
 
 def _report_event(step: Step, remark: str = "") -> Event:

@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
-from copy import deepcopy
-from itertools import islice
+from functools import lru_cache, partial
 from random import Random
 from types import ModuleType
 from typing import ClassVar
 
-import msgpack
-
-from coreto.exercises.judges.judge import Judge
-from coreto.exercises.planning.schedule import Request, Schedule
-from coreto.exercises.student_code.node_driver import unpack
+from coreto.exercises.judges.judge import Environment, Judge
+from coreto.exercises.planning.schedule import ClientStart, Request, Schedule
+from coreto.exercises.student_code.node_driver import plain_copy
 from coreto.exercises.student_code.shared_state import Snapshot
+from coreto.exercises.tasks.clients import Clients
 from coreto.exercises.tasks.exercise_file import SENTENCE_CHARACTERS_MAX, ExerciseFile
+from coreto.exercises.tasks.observed_network import ObservedFault, ObservedMessage, ObservedNetwork
 from coreto.exercises.tasks.observed_run import CheckFailed, ObservedEvent, ObservedRun
-from coreto.exercises.trace import TOO_MANY_REPORTS, Failure, FailureError, Report, Step, StepKind
-from coreto.exercises.variables import describe
+from coreto.exercises.tasks.workload import Workload
+from coreto.exercises.trace import TOO_MANY_REPORTS, Failure, FailureError, Report, Send, Step, StepKind
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
-REQUESTS_MAX, REQUEST_SECONDS_MAX = 200, 60
 REPORTS_MAX = 5000
 """Maximum reports in one run. A check reads all earlier ones, so a node that never stops reporting would use up the
 time of the teacher's code."""
+REPORTS_PER_NODE_MAX = 1000
+"""Raises that limit for more than five nodes."""
+NAMED_MESSAGES_MAX = 3
+"""A failure shows only this many of the messages that it names, which may be all of a run's."""
 
 
 class FileJudge(Judge):
@@ -35,6 +36,7 @@ class FileJudge(Judge):
     module: ClassVar[ModuleType]
     global_state: ClassVar[Snapshot]
     has_requests_in_aimed_runs = True
+    may_need_requests = True
 
     def __init__(self, schedule: Schedule) -> None:
         super().__init__(schedule)
@@ -46,21 +48,40 @@ class FileJudge(Judge):
         self._unmet_goal: Failure | None = None
         self._is_goal_checked = False
         """Whether `check_end` has seen all events."""
+        self._reports_max = max(REPORTS_MAX, REPORTS_PER_NODE_MAX * schedule.node_count)
+        self._network: ObservedNetwork | None = None
+        self._clients: Clients | None = None
+        self.setup = self._workload(schedule).setup
+        self._setup_for_checks = {node: plain_copy(self.setup.get(node, {})) for node in schedule.nodes}
+
+    def attach(self, environment: Environment) -> None:
+        schedule = self.schedule
+        self._network = ObservedNetwork(environment, schedule.nodes)
+        if schedule.clients or self._workload(schedule).final_requests:
+            workload = Workload(self.file, self.module.requests, schedule.random_seed, schedule.nodes)
+            if workload.fingerprint() != self._workload(schedule).fingerprint():
+                self.on_unrepeatable_request()
+            self._clients = Clients(self.file, workload, self, environment)
 
     # The requests
 
     @classmethod
-    def draw_requests(cls, random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG003 -- see `_draw`
-        requests = cls._draw(schedule)
-        if repr(requests) != repr(cls._draw(schedule)):
-            problem = _("One seed gave different requests. Take chance only from the parameter random.")
-            cls.file.reject(problem, cls.file.line_of("requests"))
-        return requests
+    def draw_requests(cls, random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG003 -- see `Workload`
+        return list(cls._workload(schedule).requests)
 
     @classmethod
     def requests_for_fewer_nodes(cls, schedule: Schedule) -> list[Request]:
-        """Draw them anew, because any value in a request may be the number of a node."""
-        return cls._draw(schedule)
+        """Generate them again, because any value in a request may be the number of a node."""
+        return list(cls._workload(schedule).requests)
+
+    @classmethod
+    def client_starts(cls, schedule: Schedule) -> tuple[ClientStart, ...]:
+        return tuple(ClientStart(client.time, number) for number, client in enumerate(cls._workload(schedule).clients))
+
+    @classmethod
+    def on_unrepeatable_request(cls) -> None:
+        problem = _("One seed gave different requests. Take chance only from the parameter random.")
+        cls.file.reject(problem, cls.file.line_of("requests"))
 
     @classmethod
     def can_omit_requests(cls, schedule: Schedule) -> bool:
@@ -76,51 +97,55 @@ class FileJudge(Judge):
         """A client whose node was down tries again."""
         return [request for request in self._waiting_requests.values() if request.time < now]
 
-    @classmethod
-    def _draw(cls, schedule: Schedule) -> list[Request]:
-        """The chance depends only on the seed, so that a run with one node fewer gets similar requests."""
-        items = cls.file.call(cls.module.requests, list(schedule.nodes), Random(f"{schedule.seed}/requests"))
-        if isinstance(items, Generator):
-            items = cls.file.call(list, islice(items, REQUESTS_MAX + 1))
-        if not isinstance(items, list | tuple) or len(items) > REQUESTS_MAX:
-            problem = _("requests must yield up to {count} requests, or return a list of them.", count=REQUESTS_MAX)
-            cls.file.reject(problem, cls.file.line_of("requests"))
-        return sorted((cls._request(item, schedule) for item in items), key=lambda request: request.time)
+    def on_tick(self) -> None:
+        if self._clients:
+            self._clients.plan_final_requests()
+
+    def calm_since(self) -> float:
+        return max(super().calm_since(), self._clients.busy_until() if self._clients else 0.0)
 
     @classmethod
-    def _request(cls, item: object, schedule: Schedule) -> Request:
-        match item:
-            case (int() | float() as time, int(node), dict(content)):
-                if 0 <= time <= REQUEST_SECONDS_MAX and node in schedule.nodes and _is_plain(content):
-                    return Request(round(float(time), 3), int(node), unpack(msgpack.packb(content)))
-        problem = _(
-            "A request is (seconds, node, dict): 0 to {seconds} s, one of the nodes, and a dict that a node could "
-            "send. This one is {value}.",
-            seconds=REQUEST_SECONDS_MAX,
-            value=excerpt(describe(item)),
-        )
-        return cls.file.reject(problem, cls.file.line_of("requests"))
+    def _workload(cls, schedule: Schedule) -> Workload:
+        """Runs share the result, so its clients must not be started."""
+        return cls._cached_workload(schedule.random_seed, schedule.nodes, is_verified=not schedule.variant)
+
+    @classmethod
+    @lru_cache(maxsize=8)
+    def _cached_workload(cls, seed: int, nodes: range, *, is_verified: bool) -> Workload:
+        generate = partial(Workload, cls.file, cls.module.requests, seed, nodes)
+        workload = generate()
+        if is_verified and workload.fingerprint() != generate().fingerprint():
+            cls.on_unrepeatable_request()
+        return workload
 
     # The events
 
     def on_request(self, step: Step) -> None:
-        del self._waiting_requests[id(step.subject)]
+        self._waiting_requests.pop(id(step.subject), None)
         self._request_events.append(self._record(_event(step)))
+        if self._clients:
+            self._clients.on_request(step)
 
     def on_crash(self, step: Step) -> None:
         self._record(_event(step))
+        if self._clients:
+            self._clients.on_crash(step.node)
 
     def on_restart(self, step: Step) -> None:
         self._record(_event(step))
 
     def on_report(self, step: Step, report: Report) -> None:
-        if len(self._report_events) >= REPORTS_MAX:
-            sentence = _("The nodes made more than {count} reports in one run. Report only news.", count=REPORTS_MAX)
+        if len(self._report_events) >= self._reports_max:
+            sentence = _(
+                "The nodes made more than {count} reports in one run. Report only news.", count=self._reports_max
+            )
             raise FailureError(Failure(TOO_MANY_REPORTS, sentence, (step,), report.line))
-        event = ObservedEvent("report", step.time, step.node, deepcopy(report.result), step, report)
+        event = ObservedEvent("report", step.time, step.node, plain_copy(report.result), step, report)
         if failure := self._check("check_report", event):
             raise FailureError(failure)
         self._report_events.append(self._record(event))
+        if self._clients:
+            self._clients.on_report(event)
 
     def _record(self, event: ObservedEvent) -> ObservedEvent:
         self._events.append(event)
@@ -130,8 +155,14 @@ class FileJudge(Judge):
     # The checks
 
     def unmet_goal(self) -> Failure | None:
-        if not self._is_goal_checked:
+        if self._clients and (unanswered := self._clients.unanswered()):
+            return unanswered
+        network = self._network
+        has_new_input = network and network.were_messages_read and network.has_unread_messages()
+        if not self._is_goal_checked or has_new_input:
             failure = self._check("check_end")
+            if failure and set(map(type, failure.reports)) == {Send}:  # waiting can't undo a message
+                raise FailureError(failure)
             self._unmet_goal = failure and failure._replace(sentence=failure.sentence.rstrip("."), is_late=True)
             self._is_goal_checked = True
         return self._unmet_goal
@@ -140,28 +171,43 @@ class FileJudge(Judge):
         run = ObservedRun(
             nodes=list(self.schedule.nodes),
             up=sorted(self.up_since),
-            has_faults=bool(self.schedule.faults or self.schedule.strikes),
+            has_faults=self.schedule.has_faults,
             events=list(self._events),
             requests=list(self._request_events),
             reports=list(self._report_events),
+            setup=self._setup_for_checks,
+            _network=self._network,
         )
+        reports = new_events or self._report_events
+        latest_report = reports[-1]._report if reports else None
         try:
-            result = self.file.call(getattr(self.module, name), run, *new_events)
+            result = self.file.call(getattr(self.module, name), run, *new_events, report=latest_report)
         except CheckFailed as failed:
             self._check_global_state()
-            named_events = {*failed.events, *new_events}
-            events = [event for event in (*self._events, *new_events) if event in named_events]
-            # Each call of `fail` is a rule of its own, so that a shrunk run fails for the same reason.
-            return Failure(
-                rule=f"{name}:{failed.line}",
-                sentence=excerpt(" ".join(str(failed).split()), SENTENCE_CHARACTERS_MAX),
-                evidence=tuple(event._step for event in events),
-                reports=tuple(event._report for event in events),
-            )
+            return self._failure(name, failed, new_events)
         if result is not None:  # ignoring a `return False` would pass every solution
             problem = _("{name} must return nothing. To fail a solution, call run.fail.", name=name)
             self.file.reject(problem, self.file.line_of(name))
         return None
+
+    def _failure(self, check_name: str, failed: CheckFailed, new_events: tuple[ObservedEvent, ...]) -> Failure:
+        named = {*failed.events, *new_events}
+        events = [event for event in (*self._events, *new_events) if event in named]
+        messages = [message for message in failed.events if isinstance(message, ObservedMessage)]
+        evidence: list[tuple[Step, Report | Send | None]] = [
+            *((fault._step, None) for fault in failed.events if isinstance(fault, ObservedFault)),
+            *((event._step, event._report) for event in events),
+            *((message._step, message._send) for message in messages[-NAMED_MESSAGES_MAX:]),
+        ]
+        may_count_messages = self._network is not None and self._network.were_messages_read
+        return Failure(
+            # Each call of `fail` is a rule of its own, so that a shrunk run fails for the same reason.
+            rule=f"{check_name}:{failed.line}",
+            sentence=excerpt(" ".join(str(failed).split()), SENTENCE_CHARACTERS_MAX),
+            evidence=tuple(step for step, _action in evidence),
+            reports=tuple(action for _step, action in evidence),
+            needs_all_requests=bool(messages) or (may_count_messages and not failed.events),
+        )
 
     def _check_global_state(self) -> None:
         if name := self.global_state.changed_name():
@@ -173,13 +219,5 @@ class FileJudge(Judge):
 
 
 def _event(step: Step) -> ObservedEvent:
-    data = deepcopy(step.subject) if step.kind is StepKind.REQUEST else {}
+    data = plain_copy(step.subject) if step.kind is StepKind.REQUEST else {}
     return ObservedEvent(step.kind.value, step.time, step.node, data, step, _report=None)
-
-
-def _is_plain(content: object) -> bool:
-    try:
-        unpack(msgpack.packb(content))
-    except (TypeError, ValueError, OverflowError):
-        return False
-    return True

@@ -15,16 +15,28 @@ from __future__ import annotations
 
 import math
 from random import Random
-from typing import Any, ClassVar, NoReturn
+from typing import Any, ClassVar, NoReturn, Protocol
 
-from coreto.exercises.planning.schedule import Request, Schedule
+from coreto.exercises.engine.network import Network
+from coreto.exercises.judges.report_types import has_type, type_name
+from coreto.exercises.planning.schedule import DEFAULT_CLUSTER, ClientStart, Request, Schedule
 from coreto.exercises.trace import Failure, FailureError, Misuse, Report, Step, StepKind
 from coreto.exercises.variables import describe
+from coreto.simulator.virtual_time import Scheduler
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 GOAL_SECONDS = 10
 """After the last fault and the last request, the nodes have this long to reach the goal."""
+
+
+class Environment(Protocol):
+    """The parts of the simulation that a judge may use."""
+
+    scheduler: Scheduler
+    network: Network
+
+    def post(self, request: Request) -> None: ...
 
 
 class Judge:
@@ -36,6 +48,8 @@ class Judge:
     """Whether clients post chat messages (*texts*), so that the adversary can post one with `new_request`."""
     has_requests_in_aimed_runs: ClassVar[bool] = False
     """Whether aimed runs get the requests of `draw_requests` too."""
+    may_need_requests: ClassVar[bool] = False
+    """Whether a correct solution may depend on some requests, as it can in a teacher's task; see `shrinking`."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -46,6 +60,33 @@ class Judge:
         self.faults_end = math.inf if schedule.strikes else schedule.faults_end
         """The time at which the last fault is over. In an aimed run, it is infinite until the adversary has
         finished."""
+        self.setup: dict[int, dict[str, Any]] = {}
+        """Each node's `self.setup`, if the exercise has set-up data."""
+
+    def attach(self, environment: Environment) -> None:
+        """Called once, before the first step."""
+
+    def on_tick(self) -> None:
+        """Called before each liveness check."""
+
+    def calm_since(self) -> float:
+        """Return the time of the last fault or request, as far as it is known. It may lie in the future."""
+        return max(self.faults_end, self.schedule.end)
+
+    @classmethod
+    def client_starts(cls, schedule: Schedule) -> tuple[ClientStart, ...]:  # noqa: ARG003 -- for subclasses
+        return ()
+
+    @classmethod
+    def on_unrepeatable_request(cls) -> None:
+        """Called if two runs of one schedule first differ in a request. Raise if the exercise is to blame."""
+
+    @classmethod
+    def pick_permanent_victims(cls, random: Random, schedule: Schedule) -> list[int]:
+        cluster, count = schedule.cluster, schedule.node_count
+        if cluster == DEFAULT_CLUSTER:
+            return cls.draw_permanent_victims(random, schedule.nodes)
+        return random.sample(cluster.crashable(count), random.randint(0, cluster.permanent_crash_limit(count)))
 
     @staticmethod
     def draw_requests(random: Random, schedule: Schedule) -> list[Request]:  # noqa: ARG004 -- for subclasses
@@ -69,7 +110,9 @@ class Judge:
 
     def can_do_without(self, nodes: set[int]) -> bool:
         """Whether the goal must be reached although these nodes stay down."""
-        return 2 * len(nodes) < self.schedule.node_count
+        cluster = self.schedule.cluster
+        limit = cluster.permanent_crash_limit(self.schedule.node_count)
+        return len(nodes) <= limit and nodes.isdisjoint(cluster.never_crash)
 
     def new_request(self, other_node: int) -> dict[str, Any]:
         """Return a request with a new text. `other_node` is any node but the one that gets the request."""
@@ -129,10 +172,11 @@ class Judge:
     def check_form(self, result: dict[str, Any]) -> None:
         """Raise `Misuse` unless the exercise knows this kind of report."""
         for form in self.report_forms:
-            if form.keys() == result.keys() and all(map(_has_type, map(result.get, form), form.values())):
+            if form.keys() == result.keys() and all(map(has_type, map(result.get, form), form.values())):
                 return
         calls = [
-            call_text("self.report", {name: kind.__name__ for name, kind in form.items()}) for form in self.report_forms
+            call_text("self.report", {name: type_name(kind) for name, kind in form.items()})
+            for form in self.report_forms
         ]
         actual_call = call_text("self.report", {name: excerpt(describe(value)) for name, value in result.items()})
         sentence = _(
@@ -153,9 +197,3 @@ def too_late(rule: str, problem: str, *evidence: Step) -> Failure:
 
 def call_text(function: str, arguments: dict[str, str]) -> str:
     return f"{function}({', '.join(f'{name}={value}' for name, value in arguments.items())})"
-
-
-def _has_type(value: object, expected: type) -> bool:
-    if expected is float:
-        return isinstance(value, int | float) and math.isfinite(value)
-    return type(value) is expected or expected is object

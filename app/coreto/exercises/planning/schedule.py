@@ -39,6 +39,10 @@ TRIGGER_SECONDS = 1.5
 """A crash that waits for its trigger is dropped after this many seconds."""
 QUICK_DOWNTIME = 0.02
 """A downtime so short that the other nodes' timeouts usually miss it."""
+INSTANT = 0.001
+"""The duration of a fault that is meant for one handler's messages."""
+SMALL_CLUSTER_MAX = 7
+"""Larger clusters get fewer runs per seed, and a diagram without lanes."""
 NODE_COUNTS = (3, 3, 3, 4, 5)
 """Mostly three nodes, because their runs are the easiest to read."""
 AIMED_NODE_COUNTS = (3, 3, 3, 4, 5, 5)
@@ -129,6 +133,67 @@ class Request(NamedTuple):
     content: dict[str, Any]
 
 
+class ClientStart(NamedTuple):
+    """Starts one of a task's clients (`tasks.clients`)."""
+
+    time: float | None
+    """None for a final client, which starts after all faults and other requests."""
+    number: int
+
+
+class Cluster(NamedTuple):
+    """The nodes of a level, and how they may crash."""
+
+    sizes: tuple[int, ...] = ()
+    """The node counts to pick from; empty for the defaults."""
+    never_crash: frozenset[int] = frozenset()
+    max_permanent_crashes: int | None = None
+    has_lossy_crashes: bool = False
+    """Whether a crash can lose messages that its node has already sent."""
+
+    @property
+    def node_counts(self) -> tuple[int, ...]:
+        return self.sizes or NODE_COUNTS
+
+    def crashable(self, node_count: int) -> list[int]:
+        return [node for node in range(1, node_count + 1) if node not in self.never_crash]
+
+    def permanent_crash_limit(self, node_count: int) -> int:
+        """Return how many nodes may stay down: by default, a minority of those that can crash."""
+        count = len(self.crashable(node_count))
+        if self.max_permanent_crashes is None:
+            return max(count - 1, 0) // 2
+        return min(self.max_permanent_crashes, count)
+
+
+DEFAULT_CLUSTER = Cluster()
+
+
+class Shuffle(NamedTuple):
+    """The faults of a short run (`short_runs`). The rates are probabilities per message, or per handler that sends."""
+
+    start: float = 0.0
+    """When the faults begin."""
+    step_limit: int = 0
+    """The run ends once this many handlers have run since `start`."""
+    loss: float = 0.0
+    duplicate: float = 0.0
+    partition: float = 0.0
+    reply_delay: float = 0.0
+    other_delay: float = 0.0
+    reply_restart: float = 0.0
+    other_restart: float = 0.0
+    """A *reply* is a handler that sends only to the node whose message it has just received."""
+    delay_max: float = DELAY_MAX
+    bridge: int | None = None
+    """If set, only the links to and from this node work."""
+    has_bare_majorities: bool = False
+    """Whether each broadcast reaches only a bare majority."""
+    last_report: int | None = None
+    """The faults stop at the n-th handler that reports, and its node is muted. The others then carry on without
+    hearing its result, so any damage shows as a contradiction."""
+
+
 @dataclass(frozen=True)
 class Schedule:
     """The input of one run."""
@@ -147,6 +212,30 @@ class Schedule:
     expects_flood: bool = False
     """Whether growing traffic fails the run even while it is still light (see `flood`). `shrinking` sets this for a
     program that has already flooded, so that its runs end sooner."""
+    cluster: Cluster = DEFAULT_CLUSTER
+    clients: tuple[ClientStart, ...] = ()
+    variant: int = 0
+    """Numbers the short runs of one seed, from 1."""
+    shuffle: Shuffle | None = None
+    has_fast_links: bool = False
+    """Whether all links have the minimum latency, so that delays alone decide the order of messages."""
+    stop_time: float | None = None
+    """If set, the run ends by this time, and only safety is checked."""
+
+    @cached_property
+    def random_seed(self) -> int:
+        """Seeds the latencies, the requests and the nodes' random numbers."""
+        return hash((self.seed, self.variant)) if self.variant else self.seed
+
+    @property
+    def has_faults(self) -> bool:
+        return bool(self.faults or self.strikes or self.shuffle)
+
+    @property
+    def start_times(self) -> list[float]:
+        """The fixed times at which a request arrives or a client starts, in order."""
+        times = [request.time for request in self.requests]
+        return sorted(times + [client.time for client in self.clients if client.time is not None])
 
     @cached_property
     def nodes(self) -> range:
@@ -170,10 +259,14 @@ class Schedule:
 
     def latency(self, sender: int, receiver: int) -> float:
         """Return the seconds that a message needs between two nodes. It is the same in both directions."""
-        return _latency(self.seed, min(sender, receiver), max(sender, receiver))
+        if self.has_fast_links:
+            return LATENCY_MIN
+        return _latency(self.random_seed, min(sender, receiver), max(sender, receiver))
 
     def clock_at_start(self, node: int) -> float:
-        """Return what a node's clock shows when the run begins. Any two clocks are 1 to 10 seconds apart."""
+        """Return what a node's clock shows when the run begins. Any two clocks are at most 10 seconds apart."""
+        if node > max(NODE_COUNTS):
+            return _seconds(Random(f"{self.seed}/clock/{node}"), 100, 110)
         return float(_clock_readings(self.seed)[node - 1])
 
 
@@ -258,7 +351,7 @@ def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ..
     return tuple(crashes)
 
 
-@lru_cache(maxsize=64)
+@lru_cache(maxsize=512)
 def _latency(seed: int, lower_node: int, higher_node: int) -> float:
     # Each link has its own generator, so its latency does not depend on what else has been drawn.
     return round(Random(f"{seed}/latency/{lower_node}/{higher_node}").uniform(LATENCY_MIN, LATENCY_MAX), 3)
@@ -266,7 +359,7 @@ def _latency(seed: int, lower_node: int, higher_node: int) -> float:
 
 @lru_cache(maxsize=1)
 def _clock_readings(seed: int) -> list[int]:
-    """Return a different whole number of seconds, from 100 to 110, for each node of the largest cluster."""
+    """Return a different whole number of seconds, from 100 to 110, for each node of a default cluster."""
     return Random(f"{seed}/clocks").sample(range(100, 111), max(NODE_COUNTS))
 
 

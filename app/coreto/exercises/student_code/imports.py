@@ -28,6 +28,7 @@ STANDARD_MODULES = (
     "enum",
     "fractions",
     "functools",
+    "hashlib",
     "heapq",
     "itertools",
     "json",

@@ -74,12 +74,20 @@ def _action(
 class NodeDriver:
     """Drives one node in one run. Each start or restart creates a new object of her class."""
 
-    def __init__(self, solution: Solution, computer: Computer, schedule: Schedule, node_id: int) -> None:
+    def __init__(
+        self,
+        solution: Solution,
+        computer: Computer,
+        schedule: Schedule,
+        node_id: int,
+        setup: dict[str, Any] | None = None,
+    ) -> None:
         self.monitor = solution.monitor
         self._solution = solution
         self._computer = computer
         self._schedule = schedule
         self._id = node_id
+        self._setup = setup
         self._bytes_max = LONG_PACKED_BYTES_MAX if schedule.is_long else PACKED_BYTES_MAX
         self._node: Node | None = None
         self._timer_labels: dict[object, str] = {}
@@ -112,7 +120,7 @@ class NodeDriver:
             return monitor.stop_at[1]._replace(evidence=(step,))
         # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
         # fault, the steps that this fault did not affect still draw the same numbers.
-        seed = hash((self._schedule.seed, self._id, step.time, self._steps_at_this_time))
+        seed = hash((self._schedule.random_seed, self._id, step.time, self._steps_at_this_time))
         solution.generator.seed_later(seed)
         if solution.uses_statistics:  # that module uses the real `random`, and not her copy
             random.seed(seed)
@@ -148,7 +156,7 @@ class NodeDriver:
         elif type(step.subject) is Poll:  # flat, and too frequent for a deep copy
             self._node.on_request(step.subject.copy())
         else:
-            self._node.on_request(unpack(_PACKER.pack(step.subject)))  # a deep copy, which she may change
+            self._node.on_request(plain_copy(step.subject))
 
     def _start(self) -> None:
         node_class = self._solution.node_class
@@ -156,6 +164,9 @@ class NodeDriver:
         node.id = self._id
         node.peers = [other for other in self._schedule.nodes if other != self._id]
         node._driver = self
+        if self._setup is not None:  # in other exercises, the name is free for the student's own use
+            vars(node)["setup"] = plain_copy(self._setup)
+            self._solution.has_setup = True
         node_class.__init__(node)  # called last, so that her own `__init__` can use `id` and `peers`
         node.on_start()
 
@@ -222,6 +233,12 @@ class NodeDriver:
 
 def unpack(packed: bytes) -> Any:  # noqa: ANN401 -- whatever was packed
     return msgpack.unpackb(packed, strict_map_key=False)
+
+
+def plain_copy(content: dict[str, Any]) -> dict[str, Any]:
+    """Return a deep copy, as a node would receive it."""
+    copy: dict[str, Any] = unpack(_PACKER.pack(content))
+    return copy
 
 
 def _calling_line() -> int:

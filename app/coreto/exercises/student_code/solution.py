@@ -27,7 +27,12 @@ from coreto.exercises.student_code.imports import UnavailableModuleError, import
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
-from coreto.exercises.student_code.source_clues import imports_module, is_never_called, line_of_unseeded_chance
+from coreto.exercises.student_code.source_clues import (
+    imports_module,
+    is_never_called,
+    line_of_member,
+    line_of_unseeded_chance,
+)
 from coreto.exercises.trace import Failure, FailureError
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
@@ -62,6 +67,8 @@ class Solution:
         """The source of the module `random` that her code imports. `NodeDriver` seeds it."""
         self.uses_statistics = imports_module(self._tree, "statistics")
         """That module draws from the real `random`, not from `generator`, so `NodeDriver` must seed both."""
+        self.has_setup = False
+        """Whether a node has been given `self.setup`."""
         self._module = self._execute()
         self.node_class = self._find_node_class()
         self._check_handlers()
@@ -87,7 +94,22 @@ class Solution:
                 )
                 return Failure("exception", sentence, line=line)
         text = excerpt(traceback.format_exception_only(error)[-1].strip(), ERROR_CHARACTERS_MAX)
-        return Failure("exception", _("Your code raised {error}", error=text), line=line)
+        sentence = _("Your code raised {error}", error=text)
+        if line is not None and isinstance(error, TypeError | RecursionError):
+            sentence += self._name_clash_hint(line)
+        return Failure("exception", sentence, line=line)
+
+    def _name_clash_hint(self, line: int) -> str:
+        """Explain a failed call such as `self.store(…)`, if the file has its own method or variable of that name."""
+        names = [*ACTION_FORMS, "setup"] if self.has_setup else ACTION_FORMS
+        for name in names:
+            if f"self.{name}(" in self.lines[line - 1] and (own_line := line_of_member(self._tree, name)):
+                return ". " + _(
+                    "Line {line} defines your own {name}, which clashes with Coreto's self.{name}. Rename yours.",
+                    line=own_line,
+                    name=name,
+                )
+        return ""
 
     def check_nothing_is_shared(self) -> None:
         """Raise `FailureError` if a node has changed a variable that lives outside the nodes."""

@@ -26,6 +26,16 @@ def is_never_called(tree: ast.Module, method_name: str) -> bool:
     return used_names.isdisjoint((method_name, *LOOKUPS_BY_NAME))
 
 
+def line_of_member(tree: ast.Module, name: str) -> int | None:
+    """Return a line that defines a method of this name, or assigns to `self.name`."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.FunctionDef) and node.name == name and node.col_offset:
+            return node.lineno
+        if isinstance(node, ast.Attribute) and node.attr == name and isinstance(node.ctx, ast.Store):
+            return node.lineno
+    return None
+
+
 def line_of_unseeded_chance(tree: ast.Module) -> int | None:
     """Return the first line that gets random numbers which the run's seed does not decide, as from `random.Random()`.
 

@@ -1,4 +1,5 @@
 """Loads a teacher's own exercise, or *task*.
 
-`loader` validates an `exercise_file`, whose checks receive an `observed_run` from `judges.from_file`.
+`loader` and `levels` validate an `exercise_file`. `workload` and `clients` make its requests. `judges.from_file` calls
+its checks, which see an `observed_run` and an `observed_network`.
 """

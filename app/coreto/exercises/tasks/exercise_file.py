@@ -9,10 +9,12 @@ from __future__ import annotations
 import re
 import traceback
 from collections.abc import Callable
+from dataclasses import FrozenInstanceError
 from pathlib import Path
 from typing import NamedTuple, NoReturn
 
-from coreto.exercises.trace import Failure, FailureError
+from coreto.exercises.trace import Failure, FailureError, Report
+from coreto.exercises.variables import describe
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
@@ -52,8 +54,11 @@ class ExerciseFile(NamedTuple):
     def line_of_string(self, value: object, name: str) -> int:
         """Return the line of a string in the definition of `name`, or else the definition's first line."""
         start = self.line_of(name) or 1
-        lines = enumerate(self.source.split("\n")[start - 1 :], start)
-        return next((number for number, line in lines if f'"{value}"' in line.replace("'", '"')), start)
+        return next((line for line in self.lines_with_string(value) if line >= start), start)
+
+    def lines_with_string(self, value: object) -> list[int]:
+        lines = enumerate(self.source.split("\n"), 1)
+        return [number for number, line in lines if f'"{value}"' in line.replace("'", '"')]
 
     def mistake(self, problem: str, line: int | None) -> Failure:
         sentence = _(
@@ -70,15 +75,37 @@ class ExerciseFile(NamedTuple):
     def reject(self, problem: str, line: int | None) -> NoReturn:
         raise FailureError(self.mistake(problem, line)) from None
 
-    def call(self, function: Callable[..., object], *arguments: object) -> object:
-        """Call the teacher's code, and report its exception as her mistake."""
+    def reject_form(self, name: str, advice: str = "") -> NoReturn:
+        problem = _("Write {name} as in `{form}`.", name=name, form=FORMS[name])
+        self.reject(f"{problem} {advice}".strip(), self.line_of(name))
+
+    def call(self, function: Callable[..., object], *arguments: object, report: Report | None = None) -> object:
+        """Call the teacher's code, and treat an exception as a mistake in the task.
+
+        `report` is the solution's latest report. The message shows it, since an unexpected value may be the cause.
+        """
         try:
             return function(*arguments)
         except (Exception, SystemExit) as error:
             frames = traceback.walk_tb(error.__traceback__)
             lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
             text = excerpt(traceback.format_exception_only(error)[-1].strip(), SENTENCE_CHARACTERS_MAX)
+            if advice := _advice(error, report):
+                text = f"{text.rstrip('.')}. {advice}"
             if not lines:
                 self.reject(text, line=None)
             code = excerpt(self.source.split("\n")[lines[-1] - 1].strip(), SENTENCE_CHARACTERS_MAX)
             self.reject(f"`{code}`: {text}", lines[-1])
+
+
+def _advice(error: BaseException, report: Report | None) -> str:
+    if isinstance(error, FrozenInstanceError):
+        return _("The run and its events are read-only. Compute what you need from run.events.")
+    if report is None or isinstance(error, NameError):
+        return ""
+    return _(
+        "The latest report was {values}, from line {line} of the solution. To fail malformed reports, give REPORTS "
+        "exact types, such as list[int].",
+        values=excerpt(describe(report.result), SENTENCE_CHARACTERS_MAX),
+        line=report.line,
+    )

@@ -11,21 +11,19 @@ import re
 import sys
 import warnings
 from types import ModuleType
-from typing import NoReturn
 
-from coreto.exercises.catalogue import EXERCISES, FAULT_NAMES, Exercise, Level, level_with
+from coreto.exercises.catalogue import EXERCISES, Exercise, Level
 from coreto.exercises.judges.from_file import FileJudge
-from coreto.exercises.planning.strikes import draw_strikes
+from coreto.exercises.judges.report_types import REPORT_TYPES, is_report_type
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
+from coreto.exercises.planning.strikes import StrikeSource, draw_strikes
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.student_code.shared_state import Snapshot
 from coreto.exercises.tasks.exercise_file import FORMS, ExerciseFile
-from coreto.exercises.variables import describe
+from coreto.exercises.tasks.levels import parse_levels
 from coreto.texts import _
-from coreto.texts.user_text import excerpt
 
 MODULE_NAME = "__exercise__"
-LEVELS_MAX = 20
-REPORT_TYPES = (bool, int, float, str, list, dict, object)
 AIMED_RUNS = (draw_strikes,) * 2
 """The aimed runs of each seed, in a level with faults."""
 _PARAMETER_COUNTS = {"requests": 2, "check_report": 2, "check_end": 1}
@@ -41,7 +39,7 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
             origin.reject(_("It lacks `{form}`.", form=form), line=None)
     _check_functions(origin, module)
     text = _text(origin, module)
-    levels = _levels(origin, module.LEVELS)
+    levels = parse_levels(origin, module.LEVELS)
     attributes = {
         "file": origin,
         "module": module,
@@ -54,7 +52,7 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
         lesson="",
         judge=type("LoadedJudge", (FileJudge,), attributes),
         levels=levels,
-        aimed_runs=tuple(AIMED_RUNS if level.harms else () for level in levels),
+        aimed_runs=tuple(map(_aimed_runs, levels)),
         text=text,
     )
 
@@ -90,7 +88,7 @@ def _check_functions(file: ExerciseFile, module: ModuleType) -> None:
         try:
             inspect.signature(getattr(module, name)).bind(*range(count))
         except (TypeError, ValueError):
-            _reject_form(file, name)
+            file.reject_form(name)
 
 
 def _text(file: ExerciseFile, module: ModuleType) -> str:
@@ -102,7 +100,7 @@ def _text(file: ExerciseFile, module: ModuleType) -> str:
 
 def _name(file: ExerciseFile, name: object) -> str:
     if not isinstance(name, str) or not _NAME.fullmatch(name):
-        _reject_form(file, "NAME", _("Use up to 40 letters, digits and hyphens."))
+        file.reject_form("NAME", _("Use up to 40 letters, digits and hyphens."))
     if name in EXERCISES:
         file.reject(_("Coreto has an exercise {name} already. Choose another name.", name=name), file.line_of("NAME"))
     return name
@@ -110,32 +108,16 @@ def _name(file: ExerciseFile, name: object) -> str:
 
 def _report_forms(file: ExerciseFile, forms: object) -> tuple[dict[str, type], ...]:
     if not isinstance(forms, list | tuple) or not forms or not all(map(_is_report_form, forms)):
-        names = ", ".join(kind.__name__ for kind in REPORT_TYPES)
-        _reject_form(file, "REPORTS", _("The types are: {names}.", names=names))
+        names = ", ".join(kind.__name__ for kind in REPORT_TYPES) + ", list[int], dict[str, int], int | None"
+        file.reject_form("REPORTS", _("The types are: {names}.", names=names))
     return tuple(forms)
 
 
 def _is_report_form(form: object) -> bool:
-    return isinstance(form, dict) and all(isinstance(name, str) and kind in REPORT_TYPES for name, kind in form.items())
+    return isinstance(form, dict) and all(isinstance(name, str) and is_report_type(kind) for name, kind in form.items())
 
 
-def _levels(file: ExerciseFile, levels: object) -> tuple[Level, ...]:
-    if not isinstance(levels, dict) or not 1 <= len(levels) <= LEVELS_MAX:
-        _reject_form(file, "LEVELS", _("An exercise has 1 to {count} levels.", count=LEVELS_MAX))
-    for title, faults in levels.items():
-        if not isinstance(title, str) or not isinstance(faults, list | tuple | set):
-            _reject_form(file, "LEVELS")
-        for fault in faults:
-            if fault not in FAULT_NAMES:
-                problem = _(
-                    "There is no fault {name}. The faults are: {names}.",
-                    name=excerpt(describe(fault)),
-                    names=", ".join(FAULT_NAMES),
-                )
-                file.reject(problem, file.line_of_string(fault, "LEVELS"))
-    return tuple(level_with(excerpt(title), faults) for title, faults in levels.items())
-
-
-def _reject_form(file: ExerciseFile, name: str, advice: str = "") -> NoReturn:
-    problem = _("Write {name} as in `{form}`.", name=name, form=FORMS[name])
-    file.reject(f"{problem} {advice}".strip(), file.line_of(name))
+def _aimed_runs(level: Level) -> tuple[StrikeSource, ...]:
+    if not level.harms:
+        return ()
+    return AIMED_RUNS if min(level.cluster.node_counts) <= SMALL_CLUSTER_MAX else AIMED_RUNS[:1]

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, NoReturn
 
+from coreto.exercises.tasks.observed_network import ObservedFault, ObservedMessage, ObservedNetwork
 from coreto.exercises.trace import Report, Step
 from coreto.texts import _
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+# With `slots=True`, assigning an unknown attribute would raise an obscure TypeError, not FrozenInstanceError.
+@dataclass(frozen=True, eq=False)
 class ObservedEvent:
     """A "request", "report", "crash" or "restart" at one node. `data` is the dict of a request or a report."""
 
@@ -22,16 +25,19 @@ class ObservedEvent:
     _report: Report | None = field(repr=False)
 
 
+Evidence = ObservedEvent | ObservedMessage | ObservedFault
+
+
 class CheckFailed(BaseException):
     """Ends a check. It is a `BaseException`, so that the teacher's `except Exception` does not catch it."""
 
-    def __init__(self, sentence: str, events: tuple[ObservedEvent, ...], line: int) -> None:
+    def __init__(self, sentence: str, events: tuple[Evidence, ...], line: int) -> None:
         super().__init__(sentence)
         self.events = events
         self.line = line
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ObservedRun:
     """The run so far. Each check gets lists of its own, with the events in their order."""
 
@@ -41,10 +47,20 @@ class ObservedRun:
     events: list[ObservedEvent]
     requests: list[ObservedEvent]
     reports: list[ObservedEvent]
+    setup: dict[int, dict[str, Any]] = field(default_factory=dict)
+    _network: ObservedNetwork | None = field(default=None, repr=False)
 
-    def fail(self, sentence: object, *events: ObservedEvent) -> NoReturn:
+    @cached_property
+    def messages(self) -> list[ObservedMessage]:
+        return self._network.messages() if self._network else []
+
+    @cached_property
+    def faults(self) -> list[ObservedFault]:
+        return self._network.faults() if self._network else []
+
+    def fail(self, sentence: object, *events: Evidence) -> NoReturn:
         """End the check: the solution is wrong, as these events show."""
-        has_only_events = all(isinstance(event, ObservedEvent) for event in events)
+        has_only_events = all(isinstance(event, Evidence) for event in events)
         if not isinstance(sentence, str) or not sentence.strip() or not has_only_events:
             raise TypeError(_('run.fail takes a sentence, and then events: run.fail("…", report, *others)'))
         raise CheckFailed(sentence, events, sys._getframe(1).f_lineno)

@@ -88,6 +88,6 @@ export function Diagram({ steps, index }) {
     ${steps.map(lanes)}
     ${steps.map((_step, row) => arrivingMessage(steps, row, row === index))}
     ${steps.map(lostMessages)}
-    ${steps.map((step, row) => eventMark(step, row, width))}
+    ${steps.map((step, row) => html`<g class=${row === index ? "chosen-mark" : ""}>${eventMark(step, row, width)}</g>`)}
   </svg>`;
 }

@@ -11,6 +11,7 @@ import { Diagram } from "./diagram.js";
 /** @type {import("./types.js").Counterexample} */
 const counterexample = JSON.parse(document.getElementById("counterexample")?.textContent ?? "");
 const { steps } = counterexample;
+const isLarge = steps[0].nodes.length > 7; // SMALL_CLUSTER_MAX in planning/schedule.py
 const texts = counterexampleTexts[counterexample.language]; // Coreto has written the steps in this language
 
 /** How far each key moves. @type {Record<string, number>} */
@@ -65,6 +66,9 @@ function Page() {
     });
   }, []);
   useEffect(() => document.querySelector("[aria-current=step]")?.scrollIntoView({ block: "nearest" }), [index]);
+  useEffect(() => {
+    if (isLarge) document.querySelector(".chosen-mark")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [index]);
 
   /** @param {Step} step @param {number} position */
   const stepButton = (step, position) =>
@@ -76,7 +80,7 @@ function Page() {
       <h1>${counterexample.sentence}</h1>
       ${counterexample.place.map((line) => html`<code class="bad">${line}</code>`)}
     </header>
-    <main>
+    <main class=${isLarge ? "is-large" : ""}>
       <div class="steps card"><${Diagram} steps=${steps} index=${index} /><ol>${steps.map(stepButton)}</ol></div>
       <${Details} index=${index} move=${move} />
     </main>

@@ -1,0 +1,39 @@
+"""Adds a long outage to a schedule that already has its requests."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from random import Random
+
+from coreto.exercises.planning.schedule import PARTITION_SECONDS_MAX, Crash, Partition, Schedule
+
+LONG_PARTITION_SECONDS = 30.0
+"""A long partition outlasts the last timed request by this much. That exceeds the liveness deadline, so a solution
+that waits for it to heal is too slow in the other runs."""
+
+
+def with_long_partition(random: Random, schedule: Schedule) -> Schedule:
+    side = random.sample(schedule.nodes, random.randint(1, schedule.node_count // 2))
+    start = _pick_start(random, schedule)
+    end = max([start, *schedule.start_times]) + LONG_PARTITION_SECONDS
+    other_faults = random.choice(((), schedule.faults))
+    return replace(schedule, faults=(Partition(start, round(end - start, 2), frozenset(side)), *other_faults))
+
+
+def with_doomed_minority(random: Random, schedule: Schedule) -> Schedule:
+    """Cut some nodes off, and crash them permanently before the partition heals. Whatever only they know is lost."""
+    cluster, count = schedule.cluster, schedule.node_count
+    side = random.sample(cluster.crashable(count), cluster.permanent_crash_limit(count))
+    if not side:
+        return schedule
+    partition = Partition(_pick_start(random, schedule), PARTITION_SECONDS_MAX, frozenset(side))
+    crashes = [Crash(partition.end - 0.1, node, math.inf) for node in side]
+    network_faults = [fault for fault in schedule.faults if not isinstance(fault, Crash)]
+    return replace(schedule, faults=(partition, *crashes, *network_faults))
+
+
+def _pick_start(random: Random, schedule: Schedule) -> float:
+    """Start just before a request, or early in the run."""
+    before_request = max(random.choice(schedule.start_times or [0.0]) - 0.01, 0.0)
+    return round(random.choice((before_request, random.uniform(0.0, 4.0))), 2)

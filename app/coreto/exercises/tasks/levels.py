@@ -1,0 +1,96 @@
+"""Validates a task's `LEVELS`. A level is a list of fault names, or a dict that also describes its nodes."""
+
+from __future__ import annotations
+
+from typing import Any, NoReturn
+
+from coreto.exercises.catalogue import FAULT_NAMES, Level, level_with
+from coreto.exercises.planning.schedule import Cluster
+from coreto.exercises.tasks.exercise_file import ExerciseFile
+from coreto.exercises.variables import describe
+from coreto.texts import _
+from coreto.texts.user_text import excerpt
+
+LEVELS_MAX = 20
+NODES_MIN, NODES_MAX = 2, 25
+LEVEL_KEYS = ("faults", "nodes", "never_crash", "max_permanent_crashes")
+"""Public, and never changed. They are keys rather than module-level names, which an older task may already use."""
+
+
+def parse_levels(file: ExerciseFile, levels: object) -> tuple[Level, ...]:
+    if not isinstance(levels, dict) or not 1 <= len(levels) <= LEVELS_MAX:
+        file.reject_form("LEVELS", _("An exercise has 1 to {count} levels.", count=LEVELS_MAX))
+    return tuple(_LevelParser(file, title, value).parse() for title, value in levels.items())
+
+
+class _LevelParser:
+    def __init__(self, file: ExerciseFile, title: object, value: object) -> None:
+        if not isinstance(title, str):
+            file.reject_form("LEVELS")
+        self._file = file
+        self._title = title
+        self._options: dict[object, Any] = value if isinstance(value, dict) else {"faults": value}
+
+    def parse(self) -> Level:
+        for key in self._options:
+            if key not in LEVEL_KEYS:
+                name, names = excerpt(describe(key)), ", ".join(LEVEL_KEYS)
+                self._reject(key, _("A level has no key {name}. The keys are: {names}.", name=name, names=names))
+        faults, cluster = self._faults(), self._cluster()
+        self._check_crashes_can_happen(faults, cluster)
+        return level_with(excerpt(self._title), faults, cluster)
+
+    def _faults(self) -> set[str]:
+        faults = self._options.get("faults", [])
+        if not isinstance(faults, list | tuple | set):
+            self._file.reject_form("LEVELS")
+        for fault in faults:
+            if fault not in FAULT_NAMES:
+                name, names = excerpt(describe(fault)), ", ".join(FAULT_NAMES)
+                self._reject(fault, _("There is no fault {name}. The faults are: {names}.", name=name, names=names))
+        return set(faults)
+
+    def _cluster(self) -> Cluster:
+        sizes = self._numbers("nodes", NODES_MIN, NODES_MAX)
+        smallest = min(Cluster(sizes).node_counts)
+        key = "max_permanent_crashes"
+        limit = self._options.get(key)
+        if limit is not None and not _is_between(limit, 1, smallest - 1):
+            self._reject(key, _('"{key}" must be a whole number from 1 to {last}.', key=key, last=smallest - 1))
+        return Cluster(sizes, frozenset(self._numbers("never_crash", 1, smallest)), limit)
+
+    def _numbers(self, key: str, first: int, last: int) -> tuple[int, ...]:
+        value = self._options.get(key, [])
+        numbers = value if isinstance(value, list | tuple | set | range) else [value]
+        if not all(_is_between(number, first, last) for number in numbers):
+            problem = _(
+                '"{key}" must be a whole number from {first} to {last}, or a list of them.',
+                key=key,
+                first=first,
+                last=last,
+            )
+            self._reject(key, problem)
+        return tuple(sorted(numbers))
+
+    def _check_crashes_can_happen(self, faults: set[str], cluster: Cluster) -> None:
+        """A fault that is silently skipped would let wrong solutions pass."""
+        largest = max(cluster.node_counts)
+        crashes = faults & {"restarts", "permanent-crashes"}
+        if "lossy-crashes" in faults and not crashes:
+            self._reject("lossy-crashes", _('"lossy-crashes" also needs "restarts" or "permanent-crashes".'))
+        if crashes and not cluster.crashable(largest):
+            self._reject("never_crash", _('This level has crashes, but "never_crash" lists every node.'))
+        if "permanent-crashes" in faults and not cluster.permanent_crash_limit(largest):
+            problem = _('Too few nodes can crash for a minority of them to stay down. Set "max_permanent_crashes".')
+            self._reject("permanent-crashes", problem)
+
+    def _reject(self, string: object, problem: str) -> NoReturn:
+        """Blame the string's first line from this level's title on, or else an earlier one, in a shared constant."""
+        title_line = self._file.line_of_string(self._title, "LEVELS")
+        lines = self._file.lines_with_string(string)
+        later_lines = [line for line in lines if line >= title_line]
+        self._file.reject(problem, min(later_lines, default=max(lines, default=title_line)))
+
+
+def _is_between(value: object, first: int, last: int) -> bool:
+    return type(value) is int and first <= value <= last

@@ -1,0 +1,243 @@
+"""The optional parts of a task: clients, messages, nodes and faults."""
+
+import textwrap
+
+import pytest
+
+from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.explaining.counterexample import notes
+from coreto.exercises.judges.report_types import has_type
+from coreto.exercises.planning.schedule import ClientStart, Crash, Partition, Schedule
+from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
+from coreto.exercises.trace import FailureError, StepKind
+from coreto.texts import LANGUAGES
+from tests.support.exercises import ROOT, diagram_of, edited, task_search
+from tests.support.repetitions import repetitions
+
+EXAMPLES = ("gossip", "key_value")
+TASKS = {name: (ROOT / f"docs/en/exercises/{name}.py").read_text("utf-8") for name in EXAMPLES}
+SOLUTIONS = {name: (ROOT / f"tests/exercises/{name}_node.py").read_text("utf-8") for name in EXAMPLES}
+ALL_FAULTS = ["losses", "delays", "duplicates", "long-partitions", "restarts", "permanent-crashes", "lossy-crashes"]
+ECHO = """from coreto import Node
+class Echo(Node):
+    def on_request(self, request):
+        if "id" in request:
+            self.set_timer(request["id"], 1)
+    def on_timer(self, name):
+        self.report(id=name)
+"""
+BROADCAST = """from coreto import Node
+class Broadcast(Node):
+    def on_start(self):
+        self.seen = []
+    def on_request(self, request):
+        self.on_message(None, request)
+    def on_message(self, sender, message):
+        if message not in self.seen:
+            self.seen.append(message)
+            for peer in self.peers:
+                self.send(peer, message)
+            self.report(**message)
+"""
+ALL_OR_NONE = """
+have = {report.node for report in run.reports} & set(run.up)
+if have and have != set(run.up):
+    run.fail("only some have it")
+"""
+
+
+def task_with(level=(), requests="yield 1, client(random)", client="yield 0, 1, {'id': 1}", check_end="pass"):
+    bodies = {
+        "client(random)": client,
+        "requests(nodes, random)": requests,
+        "check_report(run, report)": "pass",
+        "check_end(run)": check_end,
+    }
+    functions = "".join(f"def {head}:\n{textwrap.indent(body, '    ')}\n" for head, body in bodies.items())
+    return f'"""A task."""\nNAME, REPORTS = "task", [{{"id": int}}]\nLEVELS = {{"only": {level}}}\n{functions}'
+
+
+def runs_of(search, seeds):
+    exercise = search.exercise
+    for seed in seeds:
+        for schedule in [*exercise.draw_schedules(1, seed), exercise.short_schedule(1, seed, 1)]:
+            run = simulate(search.solution, exercise.judge(schedule))
+            assert run.failure is None
+            yield schedule, run
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_example_is_in_the_manual_and_passes_a_correct_solution(name, language):
+    folder = ROOT / "docs" / language / "exercises"
+    task = (folder / f"{name}.py").read_text("utf-8")
+    assert task in (folder / "larger-exercises.md").read_text("utf-8")
+    search = task_search(SOLUTIONS[name], task)
+    for level in range(1, len(search.exercise.levels) + 1):
+        assert [search.test_seed(level, seed) for seed in range(repetitions(4))] == [None] * repetitions(4)
+
+
+@pytest.mark.parametrize(
+    ("name", "edits", "level", "sentence"),
+    [
+        ("gossip", {'self.setup["neighbours"]': "self.peers"}, 1, "is not a neighbour"),
+        ("gossip", {"if numbers:": "if True:"}, 1, "the budget is 90"),
+        ("gossip", {"sorted(numbers)})": "sorted(numbers)}); numbers.clear()"}, 2, "never learned"),
+        ("gossip", {"numbers=self.known": "numbers=[self.known]"}, 1, "self.report(numbers=list[int])"),
+        ("gossip", {"def learn": "def report(self): pass\n    def learn"}, 1, "your own report"),
+        ("gossip", {'self.on_timer("flush")': "self.store = {}"}, 1, "your own store"),
+        ("gossip", {'self.on_timer("flush")': "self.setup()\n    def setup(self): pass"}, 1, "your own setup"),
+        ("key_value", {"2 * len(replies)": "3 * len(replies) + 1"}, 2, "No order"),
+        (
+            "key_value",
+            {'begin({**message, "phase": "update", "cell": newest}': 'finish(reply["id"], newest'},
+            2,
+            "No order",
+        ),
+        ("key_value", {"self.store(cells=self.cells)": "pass"}, 3, "No order"),
+        ("key_value", {"self.set_timer(name, 0.5)": "pass"}, 2, "has no answer"),
+    ],
+)
+def test_wrong_solution_fails_in_a_run_that_the_correct_one_passes(name, edits, level, sentence):
+    source = edited(SOLUTIONS[name], edits)
+    search = task_search(source, TASKS[name])
+    failed = next(result for seed in range(200) if (result := search.test_seed(level, seed)))
+    assert sentence in failed.failure.sentence
+    assert failed.failure.is_late == (sentence == "has no answer")
+    assert any(line.startswith("!") for line in diagram_of(failed, source))
+    assert task_search(SOLUTIONS[name], TASKS[name]).inspect(failed.schedule) is None
+
+
+def test_final_read_that_misses_a_value_shows_where_it_was_lost():
+    source = edited(SOLUTIONS["gossip"], {"sorted(numbers)})": "sorted(numbers)}); numbers.clear()"})
+    failed = task_search(source, TASKS["gossip"]).test_seed(4, 0)
+    assert "(lost)" in "".join(diagram_of(failed, source))
+
+
+def test_failure_of_25_nodes_fits_80_columns_and_lists_few_nodes():
+    source = edited(SOLUTIONS["gossip"], {"self.report(": "self.id == 19 or self.report("})
+    failed = task_search(source, TASKS["gossip"]).test_seed(3, 0)
+    assert failed.schedule.node_count == 25
+    assert max(map(len, diagram_of(failed, source, 80))) <= 80
+    assert len(notes(failed.run)) < 8
+
+
+@pytest.mark.parametrize(
+    ("timeout", "faults", "time", "answer"),
+    [
+        (None, (), 3.0, {"id": 7}),
+        (5, (), 3.0, {"id": 7}),
+        (0.5, (), 2.5, None),
+        (None, (Crash(1.75, 1, 1.0),), 2.25, None),
+        (None, (Crash(0.0, 1, 3.0),), 2.25, None),
+    ],
+)
+def test_client_resumes_at_the_answer_the_timeout_or_the_crash(timeout, faults, time, answer):
+    client = f"answer = yield 0.5, 1, {{'id': 7}}, {timeout}\nyield 0.5, 2, {{'got': answer and answer.data}}"
+    search = task_search(ECHO, task_with(client=client))
+    run = simulate(search.solution, search.exercise.judge(Schedule(0, 3, faults, clients=(ClientStart(1, 0),))))
+    requests = [(step.time, step.subject) for step in run.steps if step.is_client_request and step.node == 2]
+    assert (requests, run.failure) == ([(time, {"got": answer})], None)
+
+
+def test_final_requests_reach_the_live_nodes_ten_seconds_after_everything_else():
+    requests = "yield 1, client(random)\nfor node in nodes: yield 'final', node, {'final': True}"
+    check = """
+final = [event for event in run.events if "final" in event.data]
+times = [fault.end for fault in run.faults] + [event.time for event in run.events if event not in final]
+assert [event.node for event in final] == run.up and final[0].time >= max(times, default=0) + 9.99
+"""
+    assert task_search(ECHO, task_with(ALL_FAULTS, requests, check_end=check)).test_level(1, range(20)) is None
+
+
+@pytest.mark.parametrize(
+    ("client", "words"),
+    [
+        ("yield 0, 9, {}", "(seconds, node, dict)"),
+        ("yield 0, 1, {'id': 1}, -1", "A timeout"),
+        ("yield 0, 1, {'id': 'a'}", "No report can answer"),
+        ("yield 0, 1, {}, 1", "No report can answer"),
+        ("while True: yield 0, 1, {}", "Limit this loop"),
+        ("for _ in range(6): yield 60, 1, {}", "Limit this loop"),
+        ("(yield 0, 1, {'id': 1}).data['x']", "KeyError"),
+    ],
+)
+def test_mistake_in_a_client_names_its_line_and_fails_no_student(client, words):
+    with pytest.raises(FailureError, match=r"^task.py:5: ") as raised:
+        task_search(ECHO, task_with(client=client)).test_seed(1, 0)
+    assert raised.value.failure.rule == EXERCISE_MISTAKE
+    assert words in str(raised.value)
+
+
+def test_client_with_unseeded_randomness_is_a_mistake_of_the_task():
+    with pytest.raises(FailureError, match="different requests"):
+        task_search(ECHO, task_with(client="yield 0, 1, {'id': type(random)().getrandbits(60)}")).test_level(
+            1, range(1)
+        )
+
+
+@pytest.mark.parametrize(("count", "limit", "most_down"), [(2, 1, 1), (5, None, 1), (5, 3, 3), (9, None, 3)])
+def test_level_decides_how_many_nodes_run_and_which_can_crash(count, limit, most_down):
+    level = {"faults": ALL_FAULTS, "nodes": count, "never_crash": [1], "max_permanent_crashes": limit}
+    crashed, down_counts = set(), set()
+    for schedule, run in runs_of(task_search(BROADCAST, task_with(level)), range(20)):
+        assert schedule.node_count == count
+        crashed |= {step.node for step in run.steps if step.kind is StepKind.CRASH}
+        if not schedule.variant:
+            down_counts.add(list({step.node: step.kind for step in run.steps}.values()).count(StepKind.CRASH))
+    assert (crashed, max(down_counts)) == (set(range(2, count + 1)), most_down)
+
+
+def test_setup_is_fresh_at_each_start():
+    source = f"{ECHO}    def on_start(self):\n        assert self.setup['ids'].pop() == self.id"
+    task = task_with(["restarts"], "for node in nodes: yield 'setup', node, {'ids': [node]}")
+    runs = list(runs_of(task_search(source, task), range(3)))
+    assert any(step.kind is StepKind.RESTART for _schedule, run in runs for step in run.steps)
+
+
+def test_checks_see_lost_messages_and_the_partition():
+    check = """
+(fault,) = run.faults
+assert (fault.kind, fault.time, fault.end, fault.links) == ("partition", 0.5, 2.5, {(1, 2), (2, 1)})
+run.fail(str([(m.sender, m.receiver, m.time, m.size) for m in run.messages]), fault)
+"""
+    schedule = Schedule(0, 2, (Partition(0.5, 2.0, frozenset({1})),), clients=(ClientStart(1.0, 0),))
+    failed = task_search(BROADCAST, task_with(check_end=check)).inspect(schedule)
+    assert failed.failure.sentence.endswith("[(1, 2, 1.0, 5)].")
+    assert diagram_of(failed, BROADCAST)[1].startswith("!")
+
+
+def test_broadcast_without_relays_fails_only_with_lossy_crashes():
+    one_loop = edited(BROADCAST, {"in self.peers": "in [] if sender else self.peers"})
+    clean, lossy = (task_with(["permanent-crashes", *more], check_end=ALL_OR_NONE) for more in ([], ["lossy-crashes"]))
+    assert task_search(one_loop, clean).test_level(1, range(30)) is None
+    assert task_search(BROADCAST, lossy).test_level(1, range(30)) is None
+    failed = task_search(one_loop, lossy).test_level(1, range(30))
+    assert "lost in the sender's crash" in "".join(diagram_of(failed, one_loop))
+
+
+@pytest.mark.parametrize(("time", "faults", "peers"), [(0.1, ["losses"], "self.peers"), (0, [], "[]")])
+def test_shrinking_keeps_a_request_that_any_solution_needs(time, faults, peers):
+    edits = {
+        "self.seen = []": "self.seen, self.links = [], []",
+        "in self.peers": "in self.links",
+        "self.on_message(None, request)": f"self.on_message(0, request) if request else self.links.extend({peers})",
+    }
+    task = task_with(faults, f"yield {time}, 1, {{}}\nyield 1, 1, {{'id': 1}}", check_end=ALL_OR_NONE)
+    failed = task_search(edited(BROADCAST, edits), task).test_level(1, range(30))
+    assert (len(failed.schedule.requests), failed.schedule.has_faults) == (2, bool(faults))
+
+
+def test_older_files_may_use_the_new_names_for_something_else():
+    task = task_with(requests="yield 1, 1, {'id': 1}") + "NODES = nodes = setup = faults = clients = never_crash = 'x'"
+    source = f"{ECHO}    def setup(self): pass\n    def on_start(self): self.setup()"
+    assert task_search(source, task).test_seed(1, 0) is None
+
+
+@pytest.mark.parametrize(
+    ("kind", "right", "wrong"),
+    [(list[int], [1], [True]), (dict[str, list[float]], {"a": [1]}, {1: []}), (int | None, None, "1")],
+)
+def test_report_type_checks_nested_values(kind, right, wrong):
+    assert has_type(right, kind)
+    assert not has_type(wrong, kind)
