@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from coreto.cli import main
+from coreto.cli.teaching import class_table
 from tests.support.exercises import own_version, solution_text, starter_path
 from tests.support.program import run
 
@@ -194,3 +196,20 @@ def test_wrong_command_for_a_class_is_a_usage_error_with_advice(arguments, advic
     finished = run("simulate", *arguments, "--lang", "en")
     assert finished.returncode == 2
     assert advice in finished.stderr
+
+
+def test_ctrl_c_keeps_the_finished_verdicts_in_a_table_of_80_columns(tmp_path, monkeypatch, capsys):
+    def interrupt(_progress):
+        raise KeyboardInterrupt
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(class_table, "say", interrupt)
+    monkeypatch.setattr(class_table, "columns", lambda _stream: 80)
+    Path("ana.py").write_text(ACCENTED, "utf-8")
+    Path("bia.py").write_text(RIGHT, "utf-8")
+    status = main(["simulate", "ana.py", "bia.py", "--jobs", "1", "--csv", "class.csv", "--lang", "en"])
+    rows = csv.DictReader(Path("class.csv").read_text("utf-8-sig").splitlines())
+    assert (status, [row["result"] for row in rows]) == (130, ["failed", "no verdict"])
+    table, failure = capsys.readouterr().out.split("\n\n")[:2]
+    assert [line.split()[-1] for line in table.splitlines()] == ["file", "ana.py", "bia.py"]
+    assert "NameError" in failure

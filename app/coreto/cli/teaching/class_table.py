@@ -7,7 +7,6 @@ solutions. The table also compares how many messages each solution sends with th
 from __future__ import annotations
 
 import argparse
-import itertools
 import sys
 from collections import Counter
 from pathlib import Path
@@ -22,9 +21,10 @@ from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
 from coreto.exercises.our_files import OurFiles
 from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
-from coreto.exercises.workers.class_verdicts import Assignment, FileVerdict, judge_class
+from coreto.exercises.trace import Failure
+from coreto.exercises.workers.class_verdicts import NOT_JUDGED, Assignment, FileVerdict, HandIn, judge_class
 from coreto.exercises.workers.worker_pool import WorkerPool, default_jobs
-from coreto.output.control_characters import visible
+from coreto.output.control_characters import visible, width
 from coreto.output.results import Column, Rows
 from coreto.output.spreadsheet import table_csv
 from coreto.output.tables import table_lines
@@ -75,13 +75,7 @@ def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> in
         sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
         other_language = other_language_sentence(file.name for file in files)
         raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
-    numbers = itertools.count(1)
-
-    def show_progress(verdict: FileVerdict) -> None:
-        if not options.json:
-            say(f"… {next(numbers)}/{len(hand_ins)} {verdict.name}")
-
-    verdicts = judge_class(hand_ins, assignment, options.jobs or default_jobs(), show_progress)
+    verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options)
     counted_exercises = {verdict.exercise for verdict in verdicts if verdict.exercise and verdict.messages is not None}
     solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises & EXERCISES.keys()}
     verdicts_by_name = {verdict.name: verdict for verdict in verdicts}
@@ -93,11 +87,33 @@ def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> in
         show_lines(_cautions(verdicts, assignment))
     if csv_path is not None:
         _write_csv(csv_path, rows, excel=options.excel)
+    if was_interrupted:
+        raise KeyboardInterrupt
     failures = [verdict.failure for verdict in verdicts if verdict.failure]
     if mistakes := [failure for failure in failures if failure.rule == EXERCISE_MISTAKE]:
         say(mistakes[0].sentence)
         return USAGE
     return _exit_status(verdicts)
+
+
+def _judge_until_interrupted(
+    hand_ins: list[HandIn], assignment: Assignment, options: argparse.Namespace
+) -> tuple[list[FileVerdict], bool]:
+    """Return the verdicts, and whether Ctrl-C left some files unjudged."""
+    finished: dict[str, FileVerdict] = {}
+
+    def on_verdict(verdict: FileVerdict) -> None:
+        finished[verdict.name] = verdict
+        if not options.json:
+            say(f"… {len(finished)}/{len(hand_ins)} {verdict.name}")
+
+    try:
+        return judge_class(hand_ins, assignment, options.jobs or default_jobs(), on_verdict), False
+    except KeyboardInterrupt:
+        if not finished:
+            raise
+    failure = Failure(NOT_JUDGED, _("Not judged, because the command was interrupted."))
+    return [finished.get(file.name) or FileVerdict(file.name, failure=failure) for file in hand_ins], True
 
 
 def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
@@ -163,9 +179,6 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
 
 
 def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -> list[str]:
-    messages = _("messages") if own else _("messages (ours)")
-    headings = (_("file"), _("exercise"), _("levels"), messages, _("first failure"), _("hand-in"))
-    table = Rows("", tuple(Column(heading, heading) for heading in headings), tuple(map(_cells, rows)))
     counts = Counter(row["result"] for row in rows)
     summary = _(
         "Passed: {passed}. Failed: {failed}. Without a verdict: {undecided}.",
@@ -175,7 +188,7 @@ def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -
     )
     if counts[NO_SOLUTION]:
         summary += " " + _("Nothing to judge: {count}.", count=counts[NO_SOLUTION])
-    lines = [*table_lines(table, columns(sys.stdout)), "", summary]
+    lines = [*_table_lines(rows, own), "", summary]
     if counts["failed"]:
         lines.append(_("To see a failure step by step (extract a zip first):"))
         lines.append("  " + simulate_command(_("FILE"), own))
@@ -184,6 +197,27 @@ def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -
             _("Skipped, because they have no subclass of Node:"),
             *(f"  {visible(name)}" for name in skipped_names),
         ]
+    return lines
+
+
+def _table_lines(rows: list[Row], own: OwnExercise | None) -> list[str]:
+    """If the terminal is too narrow for the whole table, keep its short columns, and list the failures below it."""
+    messages = _("messages") if own else _("messages (ours)")
+    headings = (_("file"), _("exercise"), _("levels"), messages, _("first failure"), _("hand-in"))
+    cells = [dict(zip(headings, _cells(row), strict=True)) for row in rows]
+
+    def table(*shown: str) -> Rows:
+        values = tuple(tuple(row[heading] for heading in shown) for row in cells)
+        return Rows("", tuple(Column(heading, heading) for heading in shown), values)
+
+    line_width = columns(sys.stdout)
+    lines = table_lines(table(*headings), 0)
+    if not line_width or all(width(line) <= line_width for line in lines):
+        return lines
+    lines = table_lines(table(_("exercise"), _("levels"), messages, _("file")), line_width)
+    for row in cells:
+        if failure := row[_("first failure")]:
+            lines += ["", str(row[_("file")]) + ":", f"  {failure}"]
     return lines
 
 
