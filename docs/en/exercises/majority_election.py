@@ -1,6 +1,6 @@
 """Write an election by majority.
 
-Whenever a node learns who the coordinator is, also if it is itself, it calls self.report(coordinator=3, epoch=1).
+Whenever a node learns who the coordinator is, even if it is itself, it calls self.report(coordinator=3, epoch=1).
 An epoch (Raft's "term") is a number that you choose for each election. Any node may win.
 
 1. An epoch never has two coordinators.

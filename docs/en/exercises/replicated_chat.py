@@ -6,7 +6,7 @@ every 0.25 s, each time to the next node. So a node that is not the coordinator 
     self.report(confirmed="m1")       gives the client its ✓; any node may do this
     self.report(chat=["m1", "m2"])    shows this node's whole chat; call it whenever the chat grows
 
-1. Of any two chats that are ever shown, one is the beginning of the other, and no text is in a chat twice.
+1. Of any two chats that are ever shown, one is a prefix of the other, and no text is in a chat twice.
 2. Within 10 s after the last fault, every text has its ✓, and is in the chat of every node that is up.
 
 A minority of the nodes may stay down. A node that restarts must show its chat again.
