@@ -235,3 +235,20 @@ def test_report_repeated_after_a_long_interruption_is_recorded_once(context, add
         server.send(report)
         wait_until(lambda: journal.find(NAME), "it is back")
     assert len(heard.events) == 1
+
+
+def test_unconfirmed_report_is_repeated_without_its_messages(join, listen, monkeypatch):
+    _journal, heard = listen()
+    server, _orders = join()
+    wait_until(lambda: heard.changes, "the server has joined")
+    send = reporting.send
+
+    def narrow_link(socket, frames):
+        if b'"append"' not in frames[0]:
+            send(socket, frames)
+
+    monkeypatch.setattr(reporting, "send", narrow_link)
+    server.record(Received(role="server", lane=NAME, peer="s1", kind="append"))
+    server.record(announced(1))
+    wait_until(lambda: heard.events, "the state event arrived")
+    assert [type(event) for event in heard.events] == [Announced]

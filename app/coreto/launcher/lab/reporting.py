@@ -51,6 +51,8 @@ LINES_PER_REPORT = 1_000
 """Maximum lines of one report."""
 MESSAGES_PER_REPORT = 300
 """Maximum events about messages in one report; further ones are dropped."""
+CONGESTED_MESSAGES = 10
+"""The same after a report had to be repeated. The limit then doubles with each prompt confirmation."""
 READINGS_MAX = 60
 """Maximum readings of the other clock that are compared."""
 DRAIN_MAX = 64
@@ -101,7 +103,7 @@ class Reporting(Worker):
         self._on_command = on_command
         self._incarnation = secrets.token_hex(INCARNATION_BYTES)
         self._lines: deque[Line] = deque(maxlen=LINES_MAX)
-        self._message_budget = MESSAGES_PER_REPORT
+        self._message_limit = self._message_budget = MESSAGES_PER_REPORT
         """Number of events about messages that may still be recorded before the next report."""
         self._is_running = False
         self._is_idle = False
@@ -109,6 +111,8 @@ class Reporting(Worker):
         self._report = EventBatch(name, self._incarnation, 0)
         """The latest report. The first one has no events, because their times cannot be converted before a confirmation
         has brought the other computer's time."""
+        self._essential_lines: list[msgspec.Raw] = []
+        """The lines of `_report` that are not about messages."""
         self._is_confirmed = False
         """Whether `coreto up` has confirmed `_report`. The next one waits for that, except at `close`."""
         self._sent_at = float("-inf")
@@ -200,7 +204,7 @@ class Reporting(Worker):
             if self._is_confirmed:
                 self._send_next_report(now)
             else:
-                self._send_report(now)
+                self._repeat_report(now)
         if now >= self._confirmed_at + ALONE_SECONDS:
             self._confirmed_at = now  # no confirmation: this only starts the next `ALONE_SECONDS`
             self._end_faults()
@@ -220,6 +224,8 @@ class Reporting(Worker):
             self._is_registered = True
             self.on_contact()
         self._clock.read(self._sent_at, confirmation.time, now)
+        if now < self._sent_at + REPORT_SECONDS:
+            self._message_limit = min(2 * self._message_limit, MESSAGES_PER_REPORT)
         self._is_confirmed = True
         self._confirmed_at = now
         if self.is_alone:
@@ -231,7 +237,15 @@ class Reporting(Worker):
         self._report = EventBatch(
             self._server_name, self._incarnation, number, self.is_running, self._take_lines(), ends
         )
-        self._message_budget = MESSAGES_PER_REPORT
+        self._message_budget = self._message_limit
+        self._send_report(now)
+
+    def _repeat_report(self, now: float) -> None:
+        """Leave out the events about messages. On a narrow link the first copy is still on its way, and full copies
+        would pile up behind it, in front of the events that explain the trouble."""
+        if len(self._essential_lines) < len(self._report.lines):
+            self._report = msgspec.structs.replace(self._report, lines=self._essential_lines)
+            self._message_limit = CONGESTED_MESSAGES
         self._send_report(now)
 
     def _send_report(self, now: float) -> None:
@@ -242,10 +256,13 @@ class Reporting(Worker):
     def _take_lines(self) -> list[msgspec.Raw]:
         """Remove the lines for one report from the queue, and encode them with the other computer's times."""
         encoded_lines = []
+        self._essential_lines = []
         for _number in range(min(len(self._lines), LINES_PER_REPORT)):
             line = self._lines.popleft()
             corrected_line = self._clock.correct(line) if isinstance(line, Event) else line
             encoded_lines.append(msgspec.Raw(msgspec.json.encode(corrected_line)))
+            if not isinstance(line, Traffic):
+                self._essential_lines.append(encoded_lines[-1])
         return encoded_lines
 
     def _end_faults(self) -> None:
