@@ -82,7 +82,7 @@ def test_link_of_an_older_lesson_leads_to_code_that_has_moved():
     assert source_of(term.code) == (PACKAGE / "core/consensus/replication.py").read_bytes()
 
 
-@pytest.mark.parametrize("release", ["658ad43d", "e558d28a", "ee758638"])
+@pytest.mark.parametrize("release", ["658ad43d", "e558d28a", "ee758638", "7f081f25"])
 def test_link_to_any_function_of_a_released_core_shows_a_function(release):
     links = []
     for line in (FILES / f"functions-{release}.txt").read_text("utf-8").splitlines():

@@ -115,7 +115,9 @@ def _broker_fails(truth, _subject=""):
 
 @claim("The chat works slowly")
 def _works_slowly(truth, _subject):
-    return bool(truth.coordinator) and any(code in ("slow_disk", "delay", "reorder") for code, *_rest in truth.faults)
+    return bool(truth.coordinator) and any(
+        code in ("slow_disk", "delay", "reorder", "drop") for code, *_rest in truth.faults
+    )
 
 
 @claim("The chat stalls")

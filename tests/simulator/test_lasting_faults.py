@@ -12,7 +12,16 @@ from tests.support.variants import marked
 
 FURTHER = pytest.mark.nightly("a further seed or fault")
 SOON = Settings(stable=1.0, min_tenure=1.0)
-CALM_CASES = ("hiccups", "small difference", "all equally slow", "slow broker", "dead proxy", "full load")
+CALM_CASES = (
+    "hiccups",
+    "small difference",
+    "all equally slow",
+    "slow broker",
+    "dead proxy",
+    "dead broker",
+    "all equally erratic",
+    "full load",
+)
 
 
 def causes(run, witness="s1"):
@@ -32,7 +41,7 @@ def watch_messages(run, change=lambda _source, _target, message: message):
 
 
 @pytest.mark.parametrize("seed", marked([2, 3, 4, 7, 8, 55, 68], FURTHER, but=["2", "8"]))
-def test_slow_server_loses_the_role_until_it_is_cured(seed):
+def test_slow_server_loses_the_role_until_it_recovers(seed):
     run = LastingFaults(seed, 5 if seed % 2 else 3, SOON)
     run.check_slow_server(lasting_seconds=35)
     assert run.changes >= 2
@@ -132,6 +141,33 @@ def test_healthy_cluster_sends_no_pings_also_after_a_hiccup():
     kinds.clear()
     run.write(2)
     assert Ping not in kinds
+
+
+def test_idle_healthy_cluster_gets_nothing_from_the_broker():
+    run = LastingFaults(0, 3)
+    sent = []
+    run.cluster.send_server = lambda _link, message: sent.append(message)
+    kinds = watch_messages(run)
+    run.wait(10)
+    assert (sent, Ping in kinds) == ([], False)
+
+
+@pytest.mark.parametrize(
+    ("part", "names"), [("disk", "s1 s2"), ("disk", "s1 s2 s3"), ("links", "s1 s2 s3"), ("links", "broker")]
+)
+def test_slowness_that_no_handover_can_fix_is_reported_with_its_cause_until_it_ends(part, names):
+    run = LastingFaults(0, 3)
+
+    def report_after_slowing(seconds):
+        for name in names.split():
+            run.cluster.slow_down(name, part, seconds)
+        latency = run.latency(11 if seconds else 7)
+        return latency, run.cluster.servers["s3"].node.status(run.cluster.scheduler.now)["slow_writes"]
+
+    latency, report = report_after_slowing(0.45)
+    assert report["causes"] == dict.fromkeys(names.split(), part)
+    assert 0.44 < report["seconds"] < 1.2 * latency  # it leaves out the queue of concurrent writes
+    assert (report_after_slowing(0.0)[1], run.changes) == (None, 0)
 
 
 def test_beside_an_older_voter_rank_alone_decides_and_nobody_pings():

@@ -13,6 +13,7 @@ from coreto.wire.broker_messages import (
     AnyBackendMessage,
     Echo,
     OtherCluster,
+    Overdue,
     Ready,
     RegisterSession,
     SessionRegistered,
@@ -44,6 +45,7 @@ EXAMPLES = [
     SessionRegistered(nonce="b.1", session_id=2),
     OtherCluster(),
     Echo(sent_at=1.5),
+    Overdue(),
 ]
 
 

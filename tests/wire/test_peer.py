@@ -47,7 +47,7 @@ from coreto.wire.peer import (
     write_peer,
 )
 from coreto.wire.services import Incoming, Login, Shape, Users
-from coreto.wire.vitals import Handicap, Vitals
+from coreto.wire.vitals import UnfitReason, Vitals
 
 WRITE = Incoming(Shape(), "login", Login("ana"), id="x")
 READ = Incoming(Shape("json", "int"), "users", Users(), 4, level="linear", min_index=9)
@@ -81,7 +81,7 @@ EXAMPLES = [
     StillFollowing(epoch=EPOCH),
     Ping(
         sent_at=1.5,
-        has_doubt=True,
+        needs_comparison=True,
         vitals=Vitals(
             rank=3,
             reaches_majority=True,
@@ -89,7 +89,7 @@ EXAMPLES = [
             own_seconds=0.6,
             write_seconds=0.6,
             slowest_part="disk",
-            handicap=Handicap("disk", 0.6, 0.01),
+            unfit_reason=UnfitReason("disk", 0.6, 0.01),
         ),
     ),
     Pong(sent_at=1.5),

@@ -211,6 +211,7 @@ RENAMED_FUNCTIONS = {
         "patience": "core.consensus.failure_detector:choose_new_timeout",
         "stop_calling": "stop_pre_voting",
     },
+    "core.consensus.fitness": {"_on_bad_round": "on_round", "_on_good_round": "on_round", "can_serve": "is_unfit"},
     "core.consensus.handover": {
         "_require_more": "_double_delay",
         "begins_to_wait": "take_wait_report",
@@ -389,6 +390,8 @@ RENAMED_FUNCTIONS = {
     },
     "core.consensus.timeouts": {"was_too_short": "on_late_reply"},
     "core.deadlines": {"due": "pop_expired", "next": "earliest"},
+    "core.health.assess": {"_handicap": "_unfit_reason"},
+    "core.health.observations": {"_handicaps": "_unfit_reasons"},
     "core.interfaces": {
         "ask_majority": "start_read_index",
         "coordinates": "is_coordinating",
@@ -432,6 +435,19 @@ RENAMED_FUNCTIONS = {
         "_propose": "_propose_change",
         "_shown_role": "_displayed_role",
         "take": "try_answer",
+    },
+    "core.server.delays": {
+        "acknowledgement_seconds": "mean_seconds",
+        "heard": "is_heard",
+        "on_pong": "on_reply",
+        "recent": "mean_seconds",
+    },
+    "core.server.fitness_monitor": {
+        "_excused": "_measure",
+        "_has_doubt": "_needs_comparison",
+        "_latest_broker_seconds": "core.server.delays:mean_seconds",
+        "_slowest_part": "core.server.write_estimate:slowest_part",
+        "handicaps": "unfit_voters",
     },
     "core.server.heartbeats": {
         "_ask_reference": "_reference_request",

@@ -91,6 +91,7 @@ RENAMED = {
     },
     "core.consensus.candidacy": {"adopt_batch": "core.consensus.log:adopt_batch"},
     "core.consensus.election": {"Suspicion": "core.consensus.late_replies:Suspicion"},
+    "core.consensus.fitness": {"find_handicap": "find_unfit_reason"},
     "core.consensus.handover": {"Asker": "HandoverTarget", "Giver": "HandoverSource"},
     "core.consensus.log": {"MachineLog": "ReplicatedLog"},
     "core.consensus.outbox": {"Identity": "ServerIdentity"},
@@ -136,7 +137,7 @@ RENAMED = {
     "journal.election_events": {"CallEnded": "PreVoteEnded", "CallStarted": "PreVoteStarted"},
     "journal.entry_lookup": {"story_of": "events_about_entry"},
     "journal.event": {"life_of": "incarnation_of"},
-    "journal.event_sentences": {"in_words": "sentence_for_code"},
+    "journal.event_sentences": {"describe_handicap": "describe_unfit_reason", "in_words": "sentence_for_code"},
     "journal.events": {
         "CallEnded": "journal.election_events:PreVoteEnded",
         "CallStarted": "journal.election_events:PreVoteStarted",
@@ -286,6 +287,7 @@ RENAMED = {
     "prompt.chat.incoming_messages": {"Receiver": "ReceivingSession"},
     "prompt.chat.read_position_sync": {"Sharing": "ReadPositionSync"},
     "prompt.chat.unread_counts": {"Place": "ReadState", "Places": "UnreadCounts"},
+    "prompt.cluster.fitness": {"handicap_text": "unfit_text"},
     "prompt.cluster.notices": {"Notice": "ClusterNotice"},
     "prompt.cluster.scenario_player": {"Lesson": "ScenarioPlayer", "Part": "LessonPart"},
     "prompt.cluster.state": {
@@ -641,7 +643,11 @@ RENAMED = {
     "views.picture.series": {"Mark": "PlotMark"},
     "views.picture.svg": {"Area": "Rectangle", "Spot": "Circle", "meet": "boxes_overlap"},
     "views.tapped": {"legend": "inference_legend", "sort_of_message": "category_of_tapped_message"},
-    "views.why": {"Election": "ElectionExplanation", "same_number": "explain_equal_epoch_numbers"},
+    "views.why": {
+        "Election": "ElectionExplanation",
+        "same_number": "explain_equal_epoch_numbers",
+        "standing_handicaps": "standing_unfit_reports",
+    },
     "wire.broker_messages": {"Open": "RegisterSession", "Opened": "SessionRegistered"},
     "wire.log": {"BrokerKey": "RequestKey", "majority": "is_majority"},
     "wire.peer": {
@@ -666,6 +672,7 @@ RENAMED = {
         "read_id": "wire.request_readers:read_id",
         "read_index": "wire.request_readers:read_index",
     },
+    "wire.vitals": {"Handicap": "UnfitReason"},
 }
 """For today's path of a module: the names that it has lost, and today's. One in another module is `path:name`."""
 

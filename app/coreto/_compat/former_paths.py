@@ -373,6 +373,7 @@ WITH_FORMER_NAMES = {
     "core.consensus.bootstrap",
     "core.consensus.candidacy",
     "core.consensus.election",
+    "core.consensus.fitness",
     "core.consensus.handover",
     "core.consensus.log",
     "core.consensus.outbox",
@@ -487,6 +488,7 @@ WITH_FORMER_NAMES = {
     "prompt.chat.incoming_messages",
     "prompt.chat.read_position_sync",
     "prompt.chat.unread_counts",
+    "prompt.cluster.fitness",
     "prompt.cluster.notices",
     "prompt.cluster.scenario_player",
     "prompt.cluster.state",
@@ -652,6 +654,7 @@ WITH_FORMER_NAMES = {
     "wire.log",
     "wire.peer",
     "wire.services",
+    "wire.vitals",
 }
 """The keys of `former_names.RENAMED`, so that the finder need not load that table."""
 

@@ -68,7 +68,7 @@ class Settings(msgspec.Struct, frozen=True):
     """If a follower has not applied the entries that a read must see after this time, it forwards the read to the
     coordinator."""
     preempt: bool = True
-    """Whether a live coordinator hands over: to a higher rank that has returned, or because it cannot serve."""
+    """Whether a live coordinator hands over: to a higher rank that has returned, or because it is unfit."""
     stable: float = 10.0
     """How long the log of a returning server must keep up with the coordinator before the server asks to take over."""
     min_tenure: float = 5.0

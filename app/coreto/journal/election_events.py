@@ -55,7 +55,7 @@ class PreVoteEnded(Event, frozen=True, kw_only=True, tag="call_ended"):
     higher: tuple[str, ...] = ()
     """Servers with a higher rank that could become coordinator."""
     unfit: tuple[str, ...] = ()
-    """Servers whose higher rank did not count, because they cannot serve. If the server itself is among them, `higher`
+    """Servers whose higher rank did not count, because they are unfit. If the server itself is among them, `higher`
     includes lower ranks."""
 
 
@@ -117,10 +117,10 @@ class FirstAcknowledged(Event, frozen=True, kw_only=True, tag="first_acknowledge
 
 
 class FitnessChanged(Event, frozen=True, kw_only=True, tag="fitness_changed"):
-    """Reports that a voter cannot serve as the coordinator, or that the cause of this has ended.
+    """Reports that a voter is unfit to coordinate, or that the cause of this has ended.
 
-    `handicap`: majority or proxy (it does not reach that); disk, processor or links (that makes it far slower than
-    another voter); or empty (no other voter would serve better now).
+    `handicap`: majority, broker or proxy (it does not reach that); disk, processor or links (that makes it far slower
+    than another voter); or empty (it has recovered).
     """
 
     name: str
@@ -140,7 +140,7 @@ class HandoverChanged(Event, frozen=True, kw_only=True, tag="handover_changed"):
     - waits_longer: `asker` waits longer than usual, to avoid repeated elections
     - asked: `asker` asked to take over
     - agreed: the coordinator agreed
-    - offered: in place of all the steps above, the coordinator chose `asker`, because it cannot serve itself
+    - offered: in place of all the steps above, the coordinator chose `asker`, because it is unfit itself
     - told: the coordinator told `asker` to become a candidate
     - in_vain: `asker` did not take over in time
     """

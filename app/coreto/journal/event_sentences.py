@@ -16,11 +16,12 @@ PRE_VOTE_REASONS = {
     "asked": N_("somebody asked for an election"),
 }
 """For `PreVoteStarted.reason`."""
-HANDICAPS = {
+UNFIT_REASONS = {
     "disk": N_("its disk is slow ({time} a write, {best} elsewhere)"),
     "processor": N_("it lacks CPU time ({time} a write, {best} elsewhere)"),
     "links": N_("its links are slow ({time} a write, {best} elsewhere)"),
     "majority": N_("it does not reach a majority"),
+    "broker": N_("it gets no answer from the broker"),
     "proxy": N_("it does not reach the proxy"),
 }
 """For `FitnessChanged.handicap`."""
@@ -110,12 +111,12 @@ def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object)
     return _(sentences[code], **fields) if code in sentences else code
 
 
-def describe_handicap(cause: str, seconds: float, best_seconds: float) -> str:
-    """Say why a voter cannot serve. The times are in whole milliseconds; a coarse clock may have measured 0."""
-    if cause not in HANDICAPS:
+def describe_unfit_reason(cause: str, seconds: float, best_seconds: float) -> str:
+    """Say why a voter is unfit. The times are in whole milliseconds; a coarse clock may have measured 0."""
+    if cause not in UNFIT_REASONS:
         return cause
     time, best = (f"{max(measured * 1000, 1):.0f} ms" for measured in (seconds, best_seconds))
-    return _(HANDICAPS[cause], time=time, best=best)
+    return _(UNFIT_REASONS[cause], time=time, best=best)
 
 
 def write_span(seconds: float) -> str:

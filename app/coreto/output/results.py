@@ -61,6 +61,8 @@ class Fact(msgspec.Struct, frozen=True):
     value: object
     is_copied: bool = False
     """Whether people copy the value. It stays in one line, because a line break would end a command."""
+    text: str = ""
+    """Shown in place of a structured `value`, which JSON keeps."""
 
 
 class Facts(msgspec.Struct, frozen=True):

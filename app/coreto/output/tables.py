@@ -67,7 +67,7 @@ def screen_reader_lines(result: Rows | Facts | Drawing) -> list[str]:
 
 def _fact_sentence(fact: Fact) -> str:
     full_stop = "" if fact.is_copied else "."  # it would be copied as part of a code or an address
-    return f"{visible(fact.label)}: {cell(fact.value)}{full_stop}"
+    return f"{visible(fact.label)}: {cell(fact.text or fact.value)}{full_stop}"
 
 
 def _sentence(row: list[str], heading: list[str]) -> str:
@@ -99,7 +99,7 @@ def fact_lines(facts: Facts, line_width: int) -> list[str]:
     labels = [visible(fact.label) for fact in facts.facts]
     widest = max(map(width, labels), default=0)
     max_width = line_width - widest - 2 * len(GAP) if line_width else 0
-    pairs = [[label, cell(fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
+    pairs = [[label, cell(fact.text or fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
     if not line_width or max_width < WRAP_WIDTH_MIN:
         return [padded(pair, [widest, 0]) for pair in pairs]
     lines = []

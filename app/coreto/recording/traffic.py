@@ -4,7 +4,8 @@ The driver of a role, real or simulated, calls a method here for each message th
 (`to_…`). Both ends compute the same message id (see `wire.message_ids`), by which a diagram draws the arrow between
 them. The id is empty if the other end records nothing, as clients do. A *stamp* is the Lamport value in a message.
 
-Heartbeats are left out, except during the recorder's `HeartbeatWindow`. The broker's `Echo` is never recorded.
+Heartbeats are left out, except during the recorder's `HeartbeatWindow`. The broker's `Echo` and `Overdue` are never
+recorded.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from coreto.core.effects import AppendStream, AskReference, Connect, Effect, Pub
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic_events import CLIENTS, STREAM, Item, Received, Sent
-from coreto.wire.broker_messages import Answers, BackendMessage, Echo, Ready, RegisterSession, Work
+from coreto.wire.broker_messages import Answers, BackendMessage, Echo, Overdue, Ready, RegisterSession, Work
 from coreto.wire.envelope import is_failure, read_reply
 from coreto.wire.log import Batch, Epoch
 from coreto.wire.message_head import stamp_of
@@ -98,7 +99,7 @@ class BrokerTraffic(_Traffic):
             self._received(server.name, _kind_of(message), message_id, stamp=message.clock, count=count_of(message))
 
     def to_server(self, link: bytes, message: BackendMessage) -> None:
-        if isinstance(message, Echo):
+        if isinstance(message, Echo | Overdue):
             return
         server = self._links.get(link)
         message_id = other_message_id(self._name, message.clock)
@@ -160,7 +161,7 @@ class ServerTraffic(_Traffic):
         )
 
     def from_broker(self, message: BackendMessage) -> None:
-        if isinstance(message, Echo):
+        if isinstance(message, Echo | Overdue):
             return
         # The message id begins with the id of the broker's run, which these two messages carry.
         match message:

@@ -15,13 +15,15 @@ import time
 
 import zmq
 
-from coreto.net.security import ClusterKey
-from coreto.net.sockets import Context, Socket, connected_socket
+from coreto.net.security import CONNECTION_TIMEOUT_MS, HEARTBEAT_MS, ClusterKey
+from coreto.net.sockets import PUBLISHER_TIMEOUT_SECONDS, Context, Socket, connected_socket
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 
 CONNECT_SECONDS = 5.0
 """A new socket that has reported nothing for this long cannot reach the proxy."""
+LATE_TIMER_SECONDS = 1.0
+"""By how much the timeout of a dead connection, and our reading of it, may be late."""
 _EVENTS = zmq.EVENT_CONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED
 _EVENT = struct.Struct("=H")
 """The start of a monitor's message: the kind of event."""
@@ -54,6 +56,14 @@ class ProxyPublisher:
         if self._monitor is not None and self._is_connected is None and now >= self._opened_at + CONNECT_SECONDS:
             return False
         return self._is_connected
+
+    @property
+    def unnoticed_seconds(self) -> float:
+        """For how long a broken connection may have swallowed publications before it was reported."""
+        if self._is_connected is not False:
+            return 0.0  # an injected cut is known at once
+        timeout = (HEARTBEAT_MS + CONNECTION_TIMEOUT_MS) / 1000 if self._key else PUBLISHER_TIMEOUT_SECONDS
+        return timeout + LATE_TIMER_SECONDS
 
     def read_events(self) -> None:
         """Empty the monitor's queue, which would otherwise keep waking the thread."""

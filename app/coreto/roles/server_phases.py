@@ -267,7 +267,8 @@ class Serving:
         publisher = self._sockets.publisher
         is_connected = publisher.reaches_proxy(now)
         self.node.on_proxy_link(is_connected=is_connected)
-        self.node.fitness_monitor.reaches_proxy = publisher.has_own_proxy if is_connected is None else is_connected
+        is_up = publisher.has_own_proxy if is_connected is None else is_connected
+        self.node.fitness_monitor.proxy_outage.on_link(now, is_up=is_up, unnoticed_seconds=publisher.unnoticed_seconds)
 
     def _receive_rare(self, now: float) -> None:
         """Pass on what has come from an external broker, from the reference, and from the proxy."""

@@ -24,12 +24,14 @@ PROMPT_SECONDS = 0.05
 CHANGES_MAX = 2
 """The timeouts may cause one election, before the measurements cause a handover."""
 RETURN_SECONDS = 60.0
-"""The highest rank must coordinate this long after the cure."""
+"""The highest rank must coordinate this long after it has recovered."""
 SLOW_LOW, SLOW_HIGH = 0.3, 1.5
 """The range of the seconds by which a slow server is slowed."""
 EQUAL_HIGH = 0.6
 """Servers that are all slow are slowed by at most this, so that no election timeout expires."""
 SMALL_DIFFERENCE = 0.09
+STALL_CHANCE = 0.5
+EQUAL_LOSS = 0.1
 HICCUP_SECONDS = 2.0
 CALM_SECONDS = 30.0
 LOAD_SECONDS, LOAD_IN_FLIGHT, LOAD_REQUEST_SECONDS = 9.0, 400, 0.0008
@@ -112,10 +114,10 @@ class LastingFaults:
             self._fail("L5", f"{fault}, the coordinator changes {self.changes} times")
 
         self.cluster.slow_down(name, part, 0.0)
-        cured_at = self._scheduler.now
+        recovered_at = self._scheduler.now
         while self.coordinator != self._highest:
-            if self._scheduler.now > cured_at + RETURN_SECONDS:
-                self._fail("L2", f"{name} does not coordinate after the cure of its {part}")
+            if self._scheduler.now > recovered_at + RETURN_SECONDS:
+                self._fail("L2", f"{name} does not coordinate after its {part} recovered")
             self.wait(1.0)
 
     def _demand_prompt_writes(self, fault: str) -> None:
@@ -133,6 +135,8 @@ class LastingFaults:
             "all equally slow": self._all_equally_slow,
             "slow broker": lambda _part: self._slow_broker(),
             "dead proxy": lambda _part: self._dead_proxy(),
+            "dead broker": lambda _part: self._dead_broker(),
+            "all equally erratic": self._all_equally_erratic,
             "full load": lambda _part: self._full_load(),
         }
 
@@ -158,6 +162,22 @@ class LastingFaults:
         seconds = self._random.uniform(SLOW_LOW, EQUAL_HIGH)
         for name in self.cluster.servers:
             self.cluster.slow_down(name, part, seconds)
+        self.write(CALM_SECONDS)
+
+    def _all_equally_erratic(self, part: str) -> None:
+        """Every disk stalls now and then, or every link has jitter and loses messages."""
+        seconds = self._random.uniform(SLOW_LOW, EQUAL_HIGH)
+        for name in self.cluster.servers:
+            if part == "disk":
+                self.cluster.stall_disk(name, seconds, STALL_CHANCE)
+            else:
+                self.cluster.link_jitter[name] = SMALL_DIFFERENCE
+                self.cluster.link_loss[name] = EQUAL_LOSS
+        self.write(CALM_SECONDS)
+
+    def _dead_broker(self) -> None:
+        self.write(HICCUP_SECONDS)
+        self.cluster.crash_broker()
         self.write(CALM_SECONDS)
 
     def _slow_broker(self) -> None:

@@ -60,11 +60,17 @@ class SeededCluster(Cluster):
         self.initial_size = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []
+        self.proxy_taps: list[Callable[[bytes, bytes], None]] = []
+        """Called with the topic and the body of each publication that reaches the proxy."""
         self.has_proxy = True
         self.without_proxy: set[str] = set()
         """The servers that cannot reach the proxy, even if it runs."""
         self._link_delays: dict[str, float] = {}
         """The seconds by which each message from or to a role is late."""
+        self.link_jitter: dict[str, float] = {}
+        """The maximum of a random delay of each message from or to a role."""
+        self.link_loss: dict[str, float] = {}
+        """The probability that a message from or to a role is lost."""
         self._sent_requests: set[tuple[str, int]] = set()
         """The (broker, number) of each request that the broker has sent, to count its repetitions."""
         self._busy_until: dict[tuple[str, str], float] = {}
@@ -114,20 +120,28 @@ class SeededCluster(Cluster):
         self.profile = calmed(self.profile)
         self.heal()
         self.without_proxy.clear()
+        self.link_jitter.clear()
+        self.link_loss.clear()
         for name in self.servers:
             for part in SLOW_PARTS:
                 self.slow_down(name, part, 0.0)
 
     def slow_down(self, name: str, part: str, seconds: float) -> None:
-        """Add `seconds` to each write, stop or round trip of a server; 0 cures it. `part` is one of `SLOW_PARTS`."""
+        """Add `seconds` to each write, stop or round trip of a server; 0 ends that. `part` is one of `SLOW_PARTS`."""
         if part == "disk":
             self.servers[name].sync_seconds = seconds
+            self.servers[name].stall_chance = 1.0
         elif part == "processor":
             self.servers[name].processor.stop_seconds = seconds
         elif seconds:
             self._link_delays[name] = seconds / 2
         else:
             self._link_delays.pop(name, None)
+
+    def stall_disk(self, name: str, seconds: float, chance: float) -> None:
+        """Add `seconds` to a random share of a server's writes."""
+        self.servers[name].sync_seconds = seconds
+        self.servers[name].stall_chance = chance
 
     def reaches_proxy(self, name: str) -> bool:
         return self.has_proxy and name not in self.without_proxy
@@ -146,11 +160,15 @@ class SeededCluster(Cluster):
         should arrive."""
         if (source, target) in self._cuts or self.happens(self.profile.loss):
             return
+        if self.link_loss and self.happens(_worse_end(self.link_loss, source, target)):
+            return
         copies = 2 if self.happens(self.profile.duplication) else 1
         for _ in range(copies):
             delay = self._random.uniform(0, STRAGGLE_MAX) if self.happens(self.profile.straggle) else self._delay()
             if self._link_delays:
-                delay += max(self._link_delays.get(source, 0.0), self._link_delays.get(target, 0.0))
+                delay += _worse_end(self._link_delays, source, target)
+            if self.link_jitter:
+                delay += self._random.uniform(0, _worse_end(self.link_jitter, source, target))
             self.scheduler.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
@@ -187,6 +205,8 @@ class SeededCluster(Cluster):
     def publish(self, source: str, publication: Publish) -> None:
         if not self.reaches_proxy(source):
             return
+        for tap in self.proxy_taps:
+            tap(publication.topic, publication.body)
         for subscriber in self.subscribers:
             if not self.happens(self.profile.publication_loss):
                 self.carry_reliably(partial(subscriber.on_publication, publication.topic, publication.body))
@@ -208,3 +228,7 @@ class SeededCluster(Cluster):
             self.broker.on_unsent(link, message)
         else:
             super().send_server(link, message)
+
+
+def _worse_end(by_role: Mapping[str, float], source: str, target: str) -> float:
+    return max(by_role.get(source, 0.0), by_role.get(target, 0.0))

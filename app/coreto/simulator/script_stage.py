@@ -66,7 +66,7 @@ INCARNATIONS_MAX = 1 << 20
 """Maximum number of times that servers can start on one stage; see `IncarnationRandom`."""
 QUIET_KINDS = frozenset({"ready", "clock_ask", "clock_tell", "clock_adjust"})
 """Kinds of frequent messages that are not shown."""
-MEASURING_KINDS = frozenset({"ping", "pong", "echo"})
+MEASURING_KINDS = frozenset({"ping", "pong", "echo", "overdue"})
 """Kinds of messages that no command sees. They arrive when time passes, unless their link is cut or held."""
 CROWD = "crowd"
 """The name of a client that only makes the log longer."""

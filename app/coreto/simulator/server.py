@@ -103,6 +103,8 @@ class Server(VirtualRole):
         """Whether the next write fails, which stops the server (replication.md D4)."""
         self.sync_seconds = 0.0
         """Additional duration of a write, in seconds."""
+        self.stall_chance = 1.0
+        """The probability that a write gets `sync_seconds`."""
         self.processor = Processor()
         self.halted = ""
         """The reason why the server halted, as a sentence; empty if it did not halt."""
@@ -310,7 +312,7 @@ class Server(VirtualRole):
         repair = self.repair
         if node is not None:
             node.wake(now, now + self.wall)
-            node.fitness_monitor.reaches_proxy = self._cluster.reaches_proxy(self.name)
+            node.fitness_monitor.proxy_outage.on_link(now, is_up=self._cluster.reaches_proxy(self.name))
             for item in inputs:
                 self._handle_input(node, item, now)
                 if isinstance(item, Work):
@@ -449,7 +451,9 @@ class Server(VirtualRole):
         """Begin a write. It takes a random time, after the writes before it have finished."""
         profile = self._cluster.profile
         starts_at = self._unsynced[-1][0] if self._unsynced else self._scheduler.now
-        done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high) + self.sync_seconds
+        done_at = starts_at + self._random.uniform(profile.sync_low, profile.sync_high)
+        if self.stall_chance == 1 or self._cluster.happens(self.stall_chance):
+            done_at += self.sync_seconds
         self._write_seconds = done_at - starts_at
         self._unsynced.append((done_at, persist))
         self._cluster.schedule_sync(done_at, self.sync_due)

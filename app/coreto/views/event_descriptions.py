@@ -21,7 +21,7 @@ from coreto.journal.event_sentences import (
     REFUSAL_REASONS,
     ROLE_REASONS,
     SNAPSHOT_REASONS,
-    describe_handicap,
+    describe_unfit_reason,
     sentence_for_code,
     write_span,
 )
@@ -90,7 +90,7 @@ SENTENCES: dict[Variant, str] = {
     (ev.HandoverChanged, "offered"): N_("{who} offers its role to {asker}, the highest rank that is ready"),
     (ev.HandoverChanged, "told"): N_("{who} asks {asker}, whose log is complete, to run for coordinator now"),
     (ev.HandoverChanged, "in_vain"): N_("{who} stays coordinator: {asker} did not take over in time"),
-    (ev.FitnessChanged, ""): N_("{who} is no longer at a disadvantage"),
+    (ev.FitnessChanged, ""): N_("{who} has recovered"),
     (ev.FitnessChanged, "more"): N_("{who} is unfit: {why}"),
     (ev.RoleStarted, ""): N_("{who} is running again"),
     (ev.RoleEnded, ""): N_("{who} is down: {why}"),
@@ -177,7 +177,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.HandoverChanged, "offered"): (N_("offers its role"), N_("to {asker}")),
     (ev.HandoverChanged, "told"): (N_("hands over"), N_("to {asker}")),
     (ev.HandoverChanged, "in_vain"): (N_("gave up waiting for"), "{asker}"),
-    (ev.FitnessChanged, ""): (N_("no disadvantage"),),
+    (ev.FitnessChanged, ""): (N_("recovered"),),
     (ev.FitnessChanged, "more"): (N_("unfit to coordinate"),),
     (ev.Halted, ""): (N_("stops for good"),),
     (ev.StreamTrouble, ""): (N_("NATS works again"),),
@@ -390,7 +390,7 @@ def _reason_of(event: Event) -> str:
         case ev.ClockCorrected(how=how):
             return sentence_for_code(CORRECTIONS, how)
         case ev.FitnessChanged():
-            return describe_handicap(event.handicap, event.seconds, event.best_seconds)
+            return describe_unfit_reason(event.handicap, event.seconds, event.best_seconds)
         case _ if type(event) in REASONS:
             return sentence_for_code(REASONS[type(event)], getattr(event, "reason", ""))
         case _:

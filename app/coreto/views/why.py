@@ -71,20 +71,24 @@ def why_confirmed_coordinator(events: Sequence[Event], name: str, number: int) -
     established = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     rivals = [event.name for event in established if event.epoch == number and event.name != name]
     remarks = [explain_equal_epoch_numbers(rivals[-1], name, number)] if rivals else []
-    earlier_handicaps = [event for event in standing_handicaps(events) if event not in election.chain]
-    return " ".join([present, *remarks, _("What led to this:")]), [*earlier_handicaps, *election.chain]
+    already_unfit = [event for event in standing_unfit_reports(events) if event not in election.chain]
+    has_sequel = any(
+        isinstance(event, ev.FitnessChanged) and event.time > election.last.time for event in election.chain
+    )
+    heading = _("What led to this, and what has changed since:") if has_sequel else _("What led to this:")
+    return " ".join([present, *remarks, heading]), [*already_unfit, *election.chain]
 
 
-def standing_handicaps(events: Sequence[Event]) -> list[ev.FitnessChanged]:
+def standing_unfit_reports(events: Sequence[Event]) -> list[ev.FitnessChanged]:
     """Return why each running server is unfit to coordinate at the end of these events."""
-    handicaps: dict[str, ev.FitnessChanged] = {}
+    reports: dict[str, ev.FitnessChanged] = {}
     for event in events:
         match event:
             case ev.FitnessChanged(name=name, handicap="") | ev.RoleEnded(name=name) | ev.RoleStarted(name=name):
-                handicaps.pop(name, None)
+                reports.pop(name, None)
             case ev.FitnessChanged(name=name):
-                handicaps[name] = event
-    return list(handicaps.values())
+                reports[name] = event
+    return list(reports.values())
 
 
 def _election_of(events: Sequence[Event], name: str, number: int) -> ElectionExplanation | None:
@@ -167,11 +171,13 @@ def _time_of_latest_cause(events: Sequence[Event], old_coordinator: str) -> floa
         signs = [event for event in signs if isinstance(event, ev.HandoverChanged)]
     sign = next((event for event in signs if not _waits_for_handover(event)), None)
     if isinstance(sign, ev.HandoverChanged) and sign.step == "offered":
-        handicaps = standing_handicaps([event for event in events if event.time <= sign.time])
-        return next((event.time for event in handicaps if event.name == old_coordinator), sign.time)
+        reports = standing_unfit_reports([event for event in events if event.time <= sign.time])
+        return next((event.time for event in reports if event.name == old_coordinator), sign.time)
     if isinstance(sign, ev.HandoverChanged):
-        # A handover has no fault as its cause. It begins with the latest wait before it, if there was one.
-        return max((event.time for event in signs if event.time < sign.time), default=sign.time)
+        # A handover has no fault as its cause. It begins with the latest wait before it, if there was one. The asker's
+        # recovery starts that wait again.
+        recoveries = [event for event in events if isinstance(event, ev.FitnessChanged) and event.name == sign.asker]
+        return max((event.time for event in (*signs, *recoveries) if event.time < sign.time), default=sign.time)
     noticed_at = sign.time if sign is not None else math.inf
     faults = [
         event

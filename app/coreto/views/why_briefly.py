@@ -17,7 +17,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import CLIENTS, STREAM
 from coreto.texts import _
 from coreto.views.event_descriptions import describe_event
-from coreto.views.why import standing_handicaps, without_past_faults
+from coreto.views.why import standing_unfit_reports, without_past_faults
 
 Step = tuple[Event, str]
 """An event, and its description."""
@@ -34,13 +34,14 @@ def election_briefly(chain: Sequence[Event], journal: Sequence[Event] = ()) -> l
     suspicions = [event for event in earlier_events if isinstance(event, ev.Suspected)]
     ending = _victory(earlier_events, wins[-1]) if wins else _latest_attempts(chain)
     waits = [event for event in chain[len(earlier_events) :] if isinstance(event, ev.HandoverChanged)]
-    unfit_names = {event.name for event in standing_handicaps(chain)}
+    unfit_names = {event.name for event in standing_unfit_reports(chain)}
     waits = [event for event in waits if event.asker not in unfit_names]
     fitness = _fitness_changes(chain, earlier_events)
     steps = [*_causes(earlier_events), *steps_briefly([*fitness, *suspicions[:1], *ending, *waits[-1:]])]
     steps.sort(key=lambda step: chain.index(step[0]))
     if wins:
-        return steps
+        later_events = chain[len(earlier_events) + 1 :]
+        return [(event, _("since then: {what}", what=text) if event in later_events else text) for event, text in steps]
     return _with_causes(steps, steps_briefly(_lasting_stops(journal)))
 
 
@@ -151,7 +152,7 @@ def _causes(events: Sequence[Event]) -> list[Step]:
 def _fitness_changes(chain: Sequence[Event], earlier_events: Sequence[Event]) -> list[Event]:
     """Return who was unfit at the election, and the latest change of each server."""
     latest = {event.name: event for event in chain if isinstance(event, ev.FitnessChanged)}
-    return list(dict.fromkeys([*standing_handicaps(earlier_events), *latest.values()]))
+    return list(dict.fromkeys([*standing_unfit_reports(earlier_events), *latest.values()]))
 
 
 def _victory(earlier_events: Sequence[Event], elected: ev.RoleChanged) -> list[Event]:

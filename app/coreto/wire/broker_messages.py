@@ -3,6 +3,7 @@
     server -> broker   `Ready`               "I am alive", several times a second; now and then answered with `Echo`
     broker -> server   `RegisterSession`     before the first write; answered with `SessionRegistered`
     broker -> server   `Work`                clients' requests; answered with `Answers`
+    broker -> server   `Overdue`             a request has had no timely answer
 
 A *session* is one run of the broker, registered in the log. The broker numbers the writes of its session, so that each
 takes effect once, even if the broker sends it again. `coreto schema` prints the docstrings of these classes.
@@ -60,6 +61,11 @@ class Echo(BackendMessage, frozen=True, kw_only=True, tag="echo"):
     """Repeats the `sent_at` of a `Ready`, so that the server can time its link to the broker."""
 
     sent_at: float
+
+
+class Overdue(BackendMessage, frozen=True, kw_only=True, tag="overdue"):
+    """Tells the servers that a request has had no timely answer, so that they measure their links. Servers before
+    release 0.11 ignore it."""
 
 
 class WorkItem(msgspec.Struct, frozen=True, array_like=True):
@@ -129,7 +135,7 @@ class OtherCluster(BackendMessage, frozen=True, kw_only=True, tag="other_cluster
     """Tells a server to stop, because the broker serves another cluster."""
 
 
-AnyBackendMessage = Ready | Echo | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
+AnyBackendMessage = Ready | Echo | Overdue | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
 
 _codec: TaggedCodec[AnyBackendMessage] = TaggedCodec(AnyBackendMessage)
 

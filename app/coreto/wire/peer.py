@@ -111,8 +111,8 @@ class PreVote(PeerMessage, frozen=True, kw_only=True, tag="call"):
     rank: int
     max_epoch_counter: int = msgspec.field(name="counter_seen")
     """The greatest epoch counter that the sender has seen."""
-    can_serve: bool = True
-    """A voter that cannot serve counts as lower than all that can (replication.md §6.6)."""
+    is_fit: bool = msgspec.field(default=True, name="can_serve")
+    """An unfit voter counts as lower than all others (replication.md §6.6)."""
 
 
 class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
@@ -127,7 +127,7 @@ class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
     """The greatest epoch counter that the sender has seen."""
     election: str = "OK"
     """Constant: the word with which the bully algorithm answers."""
-    can_serve: bool = True
+    is_fit: bool = msgspec.field(default=True, name="can_serve")
 
 
 class Prepare(PeerMessage, frozen=True, kw_only=True, tag="prepare"):
@@ -290,12 +290,12 @@ class TimeoutNow(PeerMessage, frozen=True, kw_only=True, tag="handover_now"):
 
 
 class Ping(PeerMessage, frozen=True, kw_only=True, tag="ping"):
-    """Sent between voters while one of them doubts that the right server coordinates (replication.md §6.6)."""
+    """Sent between voters while one of them needs to compare its speed with theirs (replication.md §6.6)."""
 
     sent_at: float
     """The sender's monotonic time. The reply repeats it."""
     vitals: Vitals
-    has_doubt: bool
+    needs_comparison: bool = msgspec.field(name="has_doubt")
     """Whether the receiver should send pings too."""
 
 

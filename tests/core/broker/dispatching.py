@@ -13,6 +13,7 @@ from coreto.wire.broker_messages import (
     AnswerItem,
     Answers,
     OtherCluster,
+    Overdue,
     Ready,
     RegisterSession,
     SessionRegistered,
@@ -124,6 +125,8 @@ class Broker:
                 self.replies.append((route[0].decode(), read_reply(body)[1]))
             case Probe(link):
                 self.probes.append(link.decode())
+            case SendServer(_, Overdue()):
+                pass  # its effect is tested in simulator/test_best_coordinator.py
             case Report():
                 self.reports.append(effect)
             case _:

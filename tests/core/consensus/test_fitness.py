@@ -1,10 +1,10 @@
-"""Who can serve as the coordinator (replication.md §6.6)."""
+"""Who is fit to coordinate (replication.md §6.6)."""
 
 import pytest
 from msgspec.structs import replace
 
-from coreto.core.consensus.fitness import TO_FALL_BEHIND, Fitness, choose_successor, find_handicap
-from coreto.wire.vitals import Handicap, Vitals
+from coreto.core.consensus.fitness import TO_FALL_BEHIND, Fitness, choose_successor, find_unfit_reason
+from coreto.wire.vitals import UnfitReason, Vitals
 
 QUICK = Vitals(
     rank=1,
@@ -24,63 +24,86 @@ def voter(seconds=0.01, **changes):
 SLOW = voter(0.6)
 NO_PROXY = voter(reaches_proxy=False)
 NO_MAJORITY = voter(reaches_majority=False)
+NO_BROKER = voter(reaches_broker=False)
 CASES = {
-    "far slower than the quickest": (SLOW, [voter(0.5), QUICK], Handicap("disk", 0.6, 0.01)),
-    "just beyond the difference": (voter(0.17), [QUICK], Handicap("disk", 0.17, 0.01)),
+    "no broker": (NO_BROKER, [SLOW], UnfitReason("broker")),
+    "the quick peer has no broker": (SLOW, [NO_BROKER], None),
+    "dead broker": (NO_BROKER, [NO_BROKER], None),
+    "one lacks the broker, the other the proxy": (NO_BROKER, [NO_PROXY], None),
+    "the peer waits for our disk": (voter(0.7, own_seconds=0.6), [SLOW], UnfitReason("disk", 0.6, 0.0)),
+    "we wait for the peer's disk": (SLOW, [voter(0.6, own_seconds=0.6)], None),
+    "far slower than the quickest": (SLOW, [voter(0.5), QUICK], UnfitReason("disk", 0.6, 0.01)),
+    "just beyond the difference": (voter(0.17), [QUICK], UnfitReason("disk", 0.17, 0.01)),
     "many times slower, by little": (voter(0.15), [QUICK], None),
-    "just beyond the factor": (voter(0.76), [voter(0.25)], Handicap("disk", 0.76, 0.25)),
+    "just beyond the factor": (voter(0.76), [voter(0.25)], UnfitReason("disk", 0.76, 0.25)),
     "at the factor": (voter(0.75), [voter(0.25)], None),
     "alone": (SLOW, [], None),
-    "no majority": (NO_MAJORITY, [SLOW], Handicap("majority")),
+    "no majority": (NO_MAJORITY, [SLOW], UnfitReason("majority")),
     "nobody has a majority": (NO_MAJORITY, [NO_MAJORITY], None),
-    "the quick rival has no majority": (SLOW, [NO_MAJORITY], None),
-    "the quick rival rebuilds its tables": (SLOW, [voter(is_eligible=False)], None),
-    "no proxy": (NO_PROXY, [SLOW], Handicap("proxy")),
-    "the quick rival has no proxy": (SLOW, [NO_PROXY], None),
+    "the quick peer has no majority": (SLOW, [NO_MAJORITY], None),
+    "the quick peer rebuilds its tables": (SLOW, [voter(is_eligible=False)], None),
+    "no proxy": (NO_PROXY, [SLOW], UnfitReason("proxy")),
+    "the quick peer has no proxy": (SLOW, [NO_PROXY], None),
     "dead proxy": (NO_PROXY, [NO_PROXY], None),
-    "slow beside a dead proxy": (voter(0.6, reaches_proxy=False), [NO_PROXY], Handicap("disk", 0.6, 0.01)),
+    "slow beside a dead proxy": (voter(0.6, reaches_proxy=False), [NO_PROXY], UnfitReason("disk", 0.6, 0.01)),
 }
 
 
-@pytest.mark.parametrize(("own", "rivals", "handicap"), CASES.values(), ids=CASES)
-def test_round_finds_a_handicap_only_if_a_rival_would_serve_better(own, rivals, handicap):
-    assert find_handicap(own, rivals, TO_FALL_BEHIND) == handicap
+@pytest.mark.parametrize(("own", "peers", "reason"), CASES.values(), ids=CASES)
+def test_round_is_bad_only_if_a_peer_does_better(own, peers, reason):
+    assert find_unfit_reason(own, peers, TO_FALL_BEHIND) == reason
 
 
-def test_successor_is_the_highest_rank_that_is_ready_and_better():
-    rivals = {"a": voter(0.05, rank=2), "b": QUICK, "c": voter(rank=3, is_ready=False), "d": voter(0.5, rank=4)}
-    assert choose_successor(SLOW, rivals) == "a"
-    assert choose_successor(QUICK, rivals) == ""
+WAITING = voter(is_ready=False)
+SUCCESSORS = {
+    "highest ready rank": (SLOW, [voter(0.05, rank=2), QUICK, voter(rank=3, is_ready=False), voter(0.5, rank=4)], "a"),
+    "no gain": (QUICK, [QUICK], ""),
+    "far better than a higher rank": (NO_PROXY, [voter(0.6, rank=2), QUICK], "b"),
+    "quick, but deaf to the broker": (SLOW, [NO_BROKER], ""),
+    "the broker for the proxy": (NO_PROXY, [NO_BROKER], ""),
+    "nobody has a majority": (voter(0.6, reaches_majority=False), [NO_MAJORITY], ""),
+    "rebuilding": (SLOW, [voter(is_eligible=False)], ""),
+    "speed waits for the handover delay": (SLOW, [WAITING], ""),
+    "a missing proxy does not": (NO_PROXY, [WAITING], "a"),
+    "less unfit": (voter(2.0), [voter(0.6, is_ready=False, unfit_reason=UnfitReason("disk"))], "a"),
+}
+
+
+@pytest.mark.parametrize(("own", "peers", "successor"), SUCCESSORS.values(), ids=SUCCESSORS)
+def test_successor_is_clearly_better_for_clients(own, peers, successor):
+    assert choose_successor(own, dict(zip("abcd", peers, strict=False))) == successor
 
 
 class Rounds:
     def __init__(self):
         self.fitness, self.now = Fitness(), 0.0
 
-    def run(self, own, seconds, step=0.5):
+    def run(self, own, seconds, step=0.5, peers=(QUICK,)):
+        delays = {"disk": 0.0, "links": 0.0, own.slowest_part: own.write_seconds}
         for _ in range(round(seconds / step)):
             self.now += step
-            self.fitness.on_round(own, [QUICK], step, self.now)
+            self.fitness.on_round(own, peers, step, self.now, delays)
         return self.fitness
 
 
-def test_slowness_is_a_handicap_once_it_has_lasted_five_seconds():
+def test_slow_voter_is_unfit_after_six_seconds():
     rounds = Rounds()
-    assert rounds.run(SLOW, 4.5).can_serve
-    assert rounds.run(SLOW, 0.5).handicap == Handicap("disk", 0.6, 0.01)
+    assert (rounds.fitness.reason, rounds.fitness.displayed_reason) == (None, None)
+    assert not rounds.run(SLOW, 5.5).is_unfit
+    assert rounds.run(SLOW, 0.5).reason == UnfitReason("disk", 0.6, 0.01)
 
 
-def test_one_long_stop_is_no_handicap():
-    assert Rounds().run(voter(60.0), 60, step=60).can_serve
+def test_one_long_stop_makes_nobody_unfit():
+    assert not Rounds().run(voter(60.0), 60, step=60).is_unfit
 
 
-@pytest.mark.parametrize(("bad_seconds", "can_serve"), [(2, True), (3, False)])
-def test_recurring_slowness_counts_only_if_it_fills_most_of_the_time(bad_seconds, can_serve):
+@pytest.mark.parametrize(("bad_seconds", "is_unfit"), [(2, False), (3, True)])
+def test_recurring_slowness_counts_only_if_it_fills_most_of_the_time(bad_seconds, is_unfit):
     rounds = Rounds()
     for _ in range(10):
         rounds.run(QUICK, 2)
         rounds.run(SLOW, bad_seconds)
-    assert rounds.fitness.can_serve is can_serve
+    assert rounds.fitness.is_unfit is is_unfit
 
 
 def test_suspected_voter_is_ready_again_without_a_quiet_time():
@@ -89,38 +112,58 @@ def test_suspected_voter_is_ready_again_without_a_quiet_time():
     assert rounds.run(QUICK, 0.5).is_ready(10, rounds.now)
 
 
-def test_cured_voter_can_serve_after_five_seconds_and_is_ready_after_the_quiet_time():
+def test_recovered_voter_is_fit_after_six_seconds_and_ready_after_the_quiet_time():
     rounds = Rounds()
     rounds.run(SLOW, 60)
-    assert not rounds.run(QUICK, 4.5).can_serve
-    assert rounds.run(QUICK, 0.5).can_serve
+    assert rounds.run(QUICK, 5.5).is_unfit
+    assert not rounds.run(QUICK, 0.5).is_unfit
     assert [rounds.fitness.is_ready(10, now) for now in (69.5, 70)] == [False, True]
 
 
-def test_symptom_outlasts_two_good_rounds_and_returns_with_a_relapse():
-    rounds, slow_disk = Rounds(), Handicap("disk", 0.6, 0.01)
-    assert rounds.fitness.symptom is None
-    steps = ((SLOW, 4.5), (SLOW, 0.5), (QUICK, 1), (QUICK, 0.5), (SLOW, 0.5))
-    assert [rounds.run(*step).symptom for step in steps] == [None, slow_disk, slow_disk, None, slow_disk]
+def test_displayed_reason_outlasts_two_good_rounds_and_returns_with_a_relapse():
+    rounds, no_proxy = Rounds(), UnfitReason("proxy")
+    steps = ((NO_PROXY, 5.5), (NO_PROXY, 0.5), (QUICK, 1), (QUICK, 0.5), (NO_PROXY, 0.5))
+    assert [rounds.run(*step).displayed_reason for step in steps] == [None, no_proxy, no_proxy, None, no_proxy]
+
+
+def test_intermittent_fault_is_displayed_through_its_pauses_and_a_later_steady_one_is_not():
+    rounds = Rounds()
+    steps = ((SLOW, 2), (QUICK, 1), (SLOW, 1), (SLOW, 4), (QUICK, 5.5), (QUICK, 0.5), (SLOW, 6), (QUICK, 1.5))
+    shown = [rounds.run(*step).displayed_reason is not None for step in steps]
+    assert shown == [False, False, False, True, True, False, True, False]
 
 
 def test_relapse_restarts_the_quiet_time():
     rounds = Rounds()
-    for own, seconds in ((SLOW, 5), (QUICK, 4), (SLOW, 1), (QUICK, 5)):
+    for own, seconds in ((SLOW, 6), (QUICK, 3), (SLOW, 1), (QUICK, 5)):
         rounds.run(own, seconds)
     assert [rounds.fitness.is_ready(10, now) for now in (19.5, 20)] == [False, True]
 
 
 def test_speed_between_the_margins_keeps_either_verdict():
     rounds = Rounds()
-    assert rounds.run(voter(0.13), 20).can_serve
-    rounds.run(SLOW, 5)
-    assert not rounds.run(voter(0.13), 20).can_serve
+    assert not rounds.run(voter(0.13), 20).is_unfit
+    rounds.run(SLOW, 6)
+    assert rounds.run(voter(0.13), 20).is_unfit
 
 
-def test_handicap_has_the_usual_cause_with_its_latest_figure():
+@pytest.mark.parametrize("own", [voter(0.6, own_seconds=0.6), NO_PROXY, NO_BROKER])
+def test_voter_stays_unfit_when_its_peers_get_the_same_fault(own):
+    rounds = Rounds()
+    cause = rounds.run(own, 6).reason.cause
+    assert rounds.run(own, 60, peers=[own]).displayed_reason.cause == cause
+    assert rounds.run(QUICK, 6, peers=[own]).is_fit
+
+
+def test_voter_among_slow_peers_recovers_at_their_speed():
+    rounds = Rounds()
+    assert rounds.run(voter(2.0), 6, peers=[SLOW]).is_unfit
+    assert rounds.run(SLOW, 6, peers=[SLOW]).is_fit
+
+
+def test_reason_has_the_latest_figures_and_changes_with_the_fault():
     rounds = Rounds()
     rounds.run(SLOW, 60)
-    rounds.run(voter(0.7), 0.5)
-    assert rounds.run(NO_PROXY, 0.5).handicap == Handicap("disk", 0.7, 0.01)
-    assert rounds.run(NO_PROXY, 2).handicap == Handicap("proxy")
+    assert rounds.run(voter(0.7), 0.5, peers=[voter(own_seconds=0.02)]).reason == UnfitReason("disk", 0.7, 0.02)
+    assert rounds.run(voter(0.8), 0.5, peers=[]).reason == UnfitReason("disk", 0.8, 0.02)
+    assert rounds.run(NO_PROXY, 0.5).reason == UnfitReason("proxy")

@@ -22,6 +22,13 @@ def status_of(state):
     return health_of(view_of(state))
 
 
+HEARD = [["s1", 0, 0.0], ["s2", 0, 0.0]]
+
+
+def slow(seconds, **causes):
+    return observed(slow_writes={"seconds": seconds, "causes": causes})
+
+
 @pytest.mark.parametrize(
     ("seen", "report", "condition", "verdict"),
     [
@@ -45,8 +52,18 @@ def status_of(state):
         (observed(), {"cuts": (("broker", "s3"), ("s3", "broker"))}, "healthy", "The chat works"),
         (observed([]), {"disk_delays": dict.fromkeys(VOTERS, 3.0)}, "degraded", "wait for s1, s2, s3."),
         (observed(), {"states": {"proxy": "killed"}}, "degraded", "only for Coreto's own clients. The proxy does not"),
-        (observed(), {"cuts": (("s3", "proxy"),)}, "degraded", "only for Coreto's own clients. The proxy is cut off"),
-        (observed(), {"cuts": (("s1", "proxy"),)}, "degraded", "The chat works: 3 of 3"),
+        (observed(reaches_proxy=False), {}, "degraded", "only for Coreto's own clients. The proxy is cut off"),
+        (observed(["s3"], copies=HEARD, without_proxy=["s1"]), {}, "degraded", "s1, but the coordinator reaches it."),
+        (
+            slow(0.31, s1="links", s2="disk"),
+            {},
+            "degraded",
+            "them. A write takes about 300 ms: slow disk at s2; slow links",
+        ),
+        (slow(0.9, s1="disk", s2="disk"), {}, "degraded", "The chat works slowly."),
+        (slow(3.0, s3="disk"), {}, "degraded", "The chat works slowly. Messages may time out while they wait for s3."),
+        (slow(5.0, s3="disk"), {}, "degraded", "The chat stalls"),
+        (observed(slow_writes=7), {}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "wait for s1, s2."),
         (observed(), {"disk_delays": {"s3": 3.0}}, "degraded", "The chat works slowly. Messages may time out while"),

@@ -144,12 +144,17 @@ def test_cut_from_the_proxy_is_not_reported_while_the_servers_connect_again():
     both, one = {"cut_from_proxy": ("s1", "s2")}, {"cut_from_proxy": ("s2",)}
     assert news_after(one, {}) == []
     cut, healed = news_after(both, both, one, one, {})
-    assert (cut, healed) == ("The proxy is cut off from s1, s2", "The servers reach the proxy again.")
+    assert (cut, healed) == (
+        "The proxy is cut off from s1, s2, but the coordinator reaches it.",
+        "The servers reach the proxy again.",
+    )
 
 
 def test_end_of_a_cut_is_reported_while_another_voter_is_away_but_not_while_the_proxy_is_silent():
     cut = {"cut_from_proxy": ("s2",)}
-    assert news_after(cut, cut, {"has_proxy": False}) == ["The proxy is cut off from s2"]
+    assert news_after(cut, cut, {"has_proxy": False}) == [
+        "The proxy is cut off from s2, but the coordinator reaches it."
+    ]
     without_s1 = {"voters": {**viewed().state.voters, "s1": Voter("killed")}}
     assert "The servers reach the proxy again." in news_after(cut, cut, without_s1)
 

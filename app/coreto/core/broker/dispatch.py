@@ -49,6 +49,7 @@ from coreto.wire.broker_messages import (
     BackendMessage,
     Echo,
     OtherCluster,
+    Overdue,
     Ready,
     RegisterSession,
     SessionRegistered,
@@ -109,6 +110,7 @@ class Dispatch:
         self._timers: Deadlines[int] = Deadlines(lambda number: number in self._writes or number in self._reads)
         self._first_timeout = min(*settings.copy_after, settings.broker_budget)
         self._next_probe_at = -inf
+        self._next_overdue_at = -inf
 
         # The output of this loop iteration.
         self._outgoing: defaultdict[tuple[bytes, int], list[WorkItem]] = defaultdict(list)
@@ -489,6 +491,17 @@ class Dispatch:
         self._timers.add(self._next_timer(request, now), request.number)
         if request.copies and self._may_send_another_copy(request, now):
             self._unsent[request.number] = request
+            self._report_overdue(now)
+
+    def _report_overdue(self, now: float) -> None:
+        """Alert the followers, because a coordinator that does not hear us cannot notice that (replication.md F5)."""
+        coordinator = self._servers.coordinator
+        if coordinator is None or now < self._next_overdue_at:
+            return
+        self._next_overdue_at = now + self._first_timeout
+        for link in self._servers.by_link:
+            if link != coordinator.link:
+                self._send_to_server(link, Overdue())
 
     def _next_timer(self, request: UnansweredRequest, now: float) -> float:
         """Return the time at which to send another copy of a request, or to give up on it."""

@@ -4,8 +4,8 @@ Coreto's protocol is Raft's replication, with a bully election and the first pha
 Read the modules in this order:
 
     failure_detector   a follower suspects a coordinator that has become silent
-    election           a pre-vote decides which server runs for coordinator: the highest rank that can serve
-    fitness            a server that is far slower than the others, or badly connected, cannot serve
+    election           a pre-vote decides which server runs for coordinator: the highest rank that is fit
+    fitness            a server that is far slower than the others, or badly connected, is unfit
     candidacy          that server collects promises, and adopts the most up-to-date log
     promises           a voter promises a newer epoch, and rejects all older ones
     replication        as coordinator, it sends entries to the followers, and commits those that a majority has stored

@@ -9,7 +9,7 @@ algorithm. After this round, the voter becomes a candidate under two conditions:
 - Bully: no server of higher rank has replied. Otherwise this server *yields* to it: that server starts a round of its
   own when it receives ours (Garcia-Molina 1982).
 
-A server that cannot serve (see `fitness`) counts as lower than all that can.
+An unfit server (see `fitness`) counts as lower than all others.
 
 A server of higher rank may reply, and still be unable to reach a majority. So a server yields only twice, and then
 becomes a candidate anyway (Omni-Paxos, EuroSys 2023, §2).
@@ -139,7 +139,7 @@ class Election:
             round=self._round.number,
             rank=self.rank,
             max_epoch_counter=self.max_epoch_counter,
-            can_serve=self.fitness.can_serve,
+            is_fit=not self.fitness.is_unfit,
         )
         for voter in self._log.config.voters:
             if voter.replica != self._me:
@@ -202,7 +202,7 @@ class Election:
             eligible=eligible and self.rank > 0,
             coordinator_is_alive=coordinator_is_alive,
             max_epoch_counter=self.max_epoch_counter,
-            can_serve=self.fitness.can_serve,
+            is_fit=not self.fitness.is_unfit,
         )
         self._outbox.send(pre_vote.sender, reply)
         if self.is_pre_voting:
@@ -249,9 +249,10 @@ class Election:
         return (peer_rank, peer) > (self.rank, self._me)
 
     def _yields_to(self, message: PreVote | PreVoteReply) -> bool:
-        """Whether the sender comes before us: those that can serve come first, and then the rank decides (F4)."""
-        if message.can_serve != self.fitness.can_serve:
-            return message.can_serve
+        """Whether the sender comes before us: unfit servers come last, and otherwise the rank decides (F4)."""
+        is_fit = not self.fitness.is_unfit
+        if message.is_fit != is_fit:
+            return message.is_fit
         return self._is_higher(message.sender, message.rank)
 
     def _count_higher_ranks(self) -> int:
@@ -263,12 +264,12 @@ class Election:
         return [reply.sender for reply in replies if reply.eligible and self._yields_to(reply)]
 
     def _passed_over(self) -> list[str]:
-        """Return the voters of this round that come after a lower rank, because they cannot serve."""
+        """Return the voters of this round that come after a lower rank, because they are unfit."""
         replies = self._round.replies.values()
         reordered = [
             reply.sender for reply in replies if self._yields_to(reply) != self._is_higher(reply.sender, reply.rank)
         ]
-        return [self._me] if reordered and not self.fitness.can_serve else reordered
+        return [self._me] if reordered and self.fitness.is_unfit else reordered
 
     def _expects_reply_of_higher_rank(self, now: float) -> bool:
         """Whether to keep the round open for a server of higher rank that was started together with us (E8).

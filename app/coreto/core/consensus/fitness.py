@@ -1,126 +1,173 @@
-"""The highest rank that can serve the class coordinates. This file decides who *can serve* (replication.md §6.6).
+"""Decides whether this voter is *unfit* to coordinate, and who should replace it (replication.md §6.6).
 
-Each voter judges only itself, by comparing its `Vitals` with those of the voters that it reaches, its *rivals*. It asks
-three questions, and after each keeps only the rivals that pass too. So one voter is always left.
+Each voter judges only itself. In every round it compares its `Vitals` with those of its peers. The round is *bad* if a
+peer reaches more (a majority, the broker, the proxy), or reaches the same and is far faster. A fault that all voters
+share therefore makes nobody unfit.
 
-1. Do I reach a majority, both ways? (Omni-Paxos, EuroSys 2023)
-2. Do I reach the proxy, if a rival does?
-3. Am I not far slower than the quickest rival?
+One bad round proves little, so a `Debounce` turns the rounds into three states:
 
-One bad round proves little. So a score rises with the time in bad rounds, and falls with the time in good ones:
+    state       begins when                         gives up the role        asks for the role
+    fit         the score is back at 0              no                       after its handover delay
+    suspected   a round is bad                      no                       no
+    unfit       the score reaches its maximum       if a peer is better      no
 
-    state         score                  enters when                gives up the role   may take the role
-    fit           0                      the score is back at 0     no                  yes, after a quiet time
-    suspected     above 0                a round is bad             no                  only in an election
-    handicapped   above 0                the score reaches 5 s      yes                 only if nobody else runs
+An unfit voter stays so until its own fault has ended, even if its peers get worse.
 
 Safety does not depend on this file: it only chooses who tries to become the coordinator.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Collection, Mapping
 from math import inf
-from statistics import mode
 from typing import NamedTuple
 
-from coreto.wire.vitals import Handicap, Vitals
+from coreto.wire.vitals import DESTINATIONS, UnfitReason, Vitals
 
 
 class Margin(NamedTuple):
-    """A voter is *far slower* than a rival if it exceeds both of these."""
+    """How much longer than another a delay must be to matter. It must exceed both limits."""
 
     extra_seconds: float
     factor: float
 
+    def is_exceeded(self, seconds: float, other_seconds: float) -> bool:
+        return seconds > max(other_seconds + self.extra_seconds, other_seconds * self.factor)
+
 
 TO_FALL_BEHIND = Margin(extra_seconds=0.15, factor=3.0)
 TO_STAY_BEHIND = Margin(extra_seconds=0.1, factor=2.0)
-"""The margin for a handicapped voter is narrower, so that a speed at the limit does not move the role to and fro."""
-LASTING_SECONDS = 5.0
-"""The score at which a suspicion becomes a handicap."""
+"""The margin for an unfit voter is narrower, so that a speed at the limit does not move the role back and forth."""
+TO_HAND_OVER = Margin(extra_seconds=0.1, factor=1.5)
+"""The gain for which an unfit coordinator hands over, and the loss for which a higher rank does not take over."""
+LASTING_SECONDS = 6.0
+"""The score at which a fault counts as lasting. A hiccup stays in the measurements for two seconds after its end."""
 ROUND_SECONDS_MAX = 2.0
 """One round counts for at most this long, so that a single long stop is not a lasting fault."""
-SYMPTOM_SECONDS = 1.5
-"""The screens name a handicap for this long after its last bad round, so that one good round makes nothing flicker."""
-FINDINGS_KEPT = 9
-"""The most frequent cause in this many bad rounds is reported. A stop during a sync looks like a slow disk, once."""
+DISPLAY_SECONDS = 1.5
+"""The screens name a steady fault for this long after its last bad round, so that they do not flicker."""
 
 
-def find_handicap(own: Vitals, rivals: Collection[Vitals], margin: Margin) -> Handicap | None:
-    """Return why one of the rivals would serve better in this round, or None if none would (F1)."""
-    able = [rival for rival in rivals if rival.is_eligible and rival.reaches_majority]
-    if able and not own.reaches_majority:
-        return Handicap("majority")
+def is_better(vitals: Vitals, other: Vitals) -> bool:
+    """Whether clients would clearly be better off with the first voter as the coordinator."""
+    if vitals.unreached != other.unreached:
+        return vitals.unreached < other.unreached  # a proper subset: trading the broker for the proxy is no gain
+    return vitals.reaches_majority and TO_HAND_OVER.is_exceeded(other.write_seconds, vitals.write_seconds)
 
-    with_proxy = [rival for rival in able if rival.reaches_proxy]
-    if own.reaches_proxy:
-        able = with_proxy
-    elif with_proxy:
-        return Handicap("proxy")
 
-    best_seconds = min((rival.write_seconds for rival in able), default=inf)
-    limit = max(best_seconds + margin.extra_seconds, best_seconds * margin.factor)
-    if own.write_seconds > limit:
-        return Handicap(own.slowest_part, own.write_seconds, best_seconds)
+def find_unfit_reason(own: Vitals, peers: Collection[Vitals], margin: Margin) -> UnfitReason | None:
+    """Return why this round is bad, or None if it is good (F2)."""
+    electable = [peer for peer in peers if peer.is_eligible and peer.reaches_majority]
+    comparable = [peer for peer in electable if peer.unreached <= own.unreached]
+    for destination in DESTINATIONS:
+        if any(destination in own.unreached - peer.unreached for peer in comparable):
+            return UnfitReason(destination)
+
+    best_seconds = min((peer.write_seconds for peer in comparable), default=inf)
+    if margin.is_exceeded(own.write_seconds, best_seconds):
+        return UnfitReason(own.slowest_part, own.write_seconds, best_seconds)
+
+    # If every majority needs us, the peers' estimates include our delay. Their local parts do not.
+    best_seconds = min((peer.local_seconds for peer in comparable), default=inf)
+    if margin.is_exceeded(own.local_seconds, best_seconds):
+        return UnfitReason(own.slowest_part, own.local_seconds, best_seconds)
     return None
 
 
-def choose_successor(own: Vitals, rivals: Mapping[str, Vitals]) -> str:
-    """Return the replica id of the highest rank that is ready and would serve better, or an empty string."""
-    better = [
-        (rival.rank, replica)
-        for replica, rival in rivals.items()
-        if rival.is_ready and find_handicap(own, [rival], TO_STAY_BEHIND)
-    ]
-    return max(better)[1] if better else ""
+def choose_successor(own: Vitals, peers: Mapping[str, Vitals]) -> str:
+    """Return the replica id of the peer to which an unfit coordinator should hand over, or an empty string (F4)."""
+    better = {replica: peer for replica, peer in peers.items() if peer.is_eligible and is_better(peer, own)}
+    choices = [replica for replica, peer in better.items() if peer.is_ready]
+    if not choices:
+        # Speed alone is no reason to skip a peer's handover delay: it may be fast only because it has no load (H4). But
+        # an unfit peer never gets ready, and a chat that is broken cannot wait.
+        choices = [replica for replica, peer in better.items() if peer.unfit_reason or peer.unreached < own.unreached]
+    best = [one for one in choices if not any(is_better(peers[other], peers[one]) for other in choices)]
+    return max(best, key=lambda replica: (peers[replica].rank, replica), default="")
+
+
+class Debounce:
+    """Tells a lasting fault from a hiccup. A score rises with the time in bad rounds, and falls in good ones (F3)."""
+
+    def __init__(self) -> None:
+        self.is_lasting = False
+        """Set when the score reaches `LASTING_SECONDS`, and cleared when it is back at 0."""
+        self.last_seen_at = -inf
+        """The time of the latest bad round of a lasting fault."""
+        self._score = 0.0
+        self._has_paused = False
+        self._is_intermittent = False
+        """Whether the fault has paused and come back, as packet loss does. Its next pause is then no news."""
+
+    @property
+    def is_clear(self) -> bool:
+        return self._score == 0
+
+    def is_displayed(self, now: float) -> bool:
+        return (self.is_lasting and self._is_intermittent) or now < self.last_seen_at + DISPLAY_SECONDS
+
+    def on_round(self, seconds: float, now: float, *, is_bad: bool) -> None:
+        weight = min(seconds, ROUND_SECONDS_MAX)
+        if is_bad:
+            self._score = min(self._score + weight, LASTING_SECONDS)
+            self._is_intermittent = self._has_paused
+        else:
+            self._score = max(self._score - weight, 0.0)
+            self._has_paused = not self.is_clear
+        if self._score in (0, LASTING_SECONDS):
+            self.is_lasting = is_bad
+        if is_bad and self.is_lasting:
+            self.last_seen_at = now
 
 
 class Fitness:
-    """Whether this voter can serve."""
+    """Whether this voter is fit, suspected or unfit."""
 
     def __init__(self) -> None:
-        self.handicap: Handicap | None = None
-        self.symptom: Handicap | None = None
-        """The handicap, unless its cause has ended. The screens show this one, because they speak of the present."""
-        self._score = 0.0
-        self._findings: deque[Handicap] = deque(maxlen=FINDINGS_KEPT)
-        self._quiet_since = -inf
-        """The time of the latest bad round with a handicap."""
+        self.reason: UnfitReason | None = None
+        """Why it is unfit, if it is."""
+        self.displayed_reason: UnfitReason | None = None
+        """The same, unless the cause has ended. The screens show this one, because they describe the present."""
+        self._debounce = Debounce()
+        self._normal_seconds = 0.0
+        """The delay of the fastest peer when the cause was found. We have recovered once ours is close to that."""
 
     @property
-    def can_serve(self) -> bool:
-        return self.handicap is None
+    def is_unfit(self) -> bool:
+        return self.reason is not None
 
     @property
     def is_fit(self) -> bool:
-        """Whether it is neither handicapped nor suspected."""
-        return self._score == 0
+        """Whether it is neither unfit nor suspected."""
+        return self._debounce.is_clear
 
     def is_ready(self, quiet_seconds: float, now: float) -> bool:
-        """Whether it may take the role from a live coordinator: it is fit, and its last handicap is long enough ago."""
-        return self.is_fit and now >= self._quiet_since + quiet_seconds
+        """Whether it is fit, and was last found unfit long enough ago."""
+        return self.is_fit and now >= self._debounce.last_seen_at + quiet_seconds
 
-    def on_round(self, own: Vitals, rivals: Collection[Vitals], seconds: float, now: float) -> None:
-        """Judge a round that has lasted for `seconds` (F3)."""
-        weight = min(seconds, ROUND_SECONDS_MAX)
-        finding = find_handicap(own, rivals, TO_FALL_BEHIND if self.can_serve else TO_STAY_BEHIND)
-        if finding is None:
-            self._on_good_round(weight)
-        else:
-            self._on_bad_round(finding, weight, now)
-        self.symptom = self.handicap if now < self._quiet_since + SYMPTOM_SECONDS else None
+    def on_round(
+        self, own: Vitals, peers: Collection[Vitals], seconds: float, now: float, delays: Mapping[str, float]
+    ) -> None:
+        """Judge a round that has lasted for `seconds`. `delays`: the seconds that each of our parts adds to a write."""
+        reason = self._continuing_reason(own, peers, delays)
+        if reason is None:
+            reason = find_unfit_reason(own, peers, TO_STAY_BEHIND if self.is_unfit else TO_FALL_BEHIND)
+            if reason is not None:
+                self._normal_seconds = reason.best_seconds
+        self._debounce.on_round(seconds, now, is_bad=reason is not None)
+        self.reason = (reason or self.reason) if self._debounce.is_lasting else None
+        self.displayed_reason = self.reason if self._debounce.is_displayed(now) else None
 
-    def _on_good_round(self, weight: float) -> None:
-        self._score = max(self._score - weight, 0.0)
-        if self.is_fit:
-            self.handicap = None
-
-    def _on_bad_round(self, finding: Handicap, weight: float, now: float) -> None:
-        self._score = min(self._score + weight, LASTING_SECONDS)
-        self._findings.appendleft(finding)
-        if self._score == LASTING_SECONDS or not self.can_serve:
-            cause = mode(earlier.cause for earlier in self._findings)
-            self.handicap = next(earlier for earlier in self._findings if earlier.cause == cause)
-            self._quiet_since = now
+    def _continuing_reason(
+        self, own: Vitals, peers: Collection[Vitals], delays: Mapping[str, float]
+    ) -> UnfitReason | None:
+        """Return why we are unfit, with the latest figures, unless that cause has ended."""
+        if self.reason is None:
+            return None
+        cause = self.reason.cause
+        if not self.reason.is_slowness:
+            return self.reason if cause in own.unreached else None
+        if not TO_STAY_BEHIND.is_exceeded(delays[cause], self._normal_seconds):
+            return None
+        best_seconds = min((peer.local_seconds for peer in peers), default=self.reason.best_seconds)
+        return UnfitReason(cause, own.write_seconds, best_seconds)

@@ -68,7 +68,7 @@ class Follower:
         self._outbox.send_after_persist(append.sender, reply)  # waits for the disk
 
         replica.commit_index = max(replica.commit_index, min(append.commit, match_index))
-        replica.published_index = max(replica.published_index, append.published)
+        replica.published_index = append.published  # it moves back if the coordinator has lost the proxy
         is_caught_up = self._log.last.index >= append.commit and not replica.awaits_snapshot
         replica.handover.target.on_append(now, is_caught_up=is_caught_up)
         if replica.outranks_coordinator():

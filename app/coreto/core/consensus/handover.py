@@ -1,4 +1,4 @@
-"""Hands the role of coordinator over to a server of higher rank, or to one that can serve (replication.md §6.5).
+"""Hands the role of coordinator over to a server of higher rank, or away from an unfit one (replication.md §6.5).
 
 This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server of higher rank that
 returns starts as a follower. Once its log has kept up with the coordinator for the *handover delay*, it sends
@@ -6,7 +6,7 @@ returns starts as a follower. Once its log has kept up with the coordinator for 
 `successor`) has the whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise
 its epoch although their coordinator is alive.
 
-A coordinator that cannot serve (see `fitness`) waits for no request: it chooses the target, and *offers* the role.
+An unfit coordinator (see `fitness`) waits for no request: it chooses the target, and *offers* the role.
 
 A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
 coordinator, and each time it finds no majority after a handover.
@@ -214,7 +214,7 @@ class Handover:
             self._reports.handover(request.sender, request.epoch, "agreed")
 
     def offer(self, successor: str, epoch: Epoch, round_trip: float, now: float) -> None:
-        """Begin to hand over, because we cannot serve (F4). The successor's lag does not count: behind a slow
+        """Begin to hand over, because we are unfit (F4). The successor's lag does not count: behind a slow
         coordinator, every follower seems to lag."""
         assert self._source is not None
         if self._source.start_if_allowed(successor, missing_entries=0, now=now, round_trip=round_trip):

@@ -295,9 +295,9 @@ class Replica:
         return self._election.outranks(self.coordinator) and self.is_eligible
 
     def _may_ask_for_handover(self) -> bool:
-        """Whether we outrank the coordinator, and can serve (H1). Among older servers, the rank is enough."""
-        can_serve = self.is_ready_to_lead or not self.voters_measure
-        return can_serve and self.outranks_coordinator()
+        """Whether we outrank the coordinator, and are ready (H1). Among older servers, the rank is enough."""
+        is_ready = self.is_ready_to_lead or not self.voters_measure
+        return is_ready and self.outranks_coordinator()
 
     # As a candidate.
 

@@ -25,7 +25,7 @@ from coreto.journal.event import Event
 from coreto.journal.traffic_events import Applied, AppliedEntry
 from coreto.wire.log import EPOCH_ZERO, Command, Entry, Epoch, Noop
 from coreto.wire.peer import Prepare
-from coreto.wire.vitals import Handicap
+from coreto.wire.vitals import UnfitReason
 
 
 class Reports:
@@ -109,10 +109,8 @@ class Reports:
         """Report that a handover to `target` has reached this `step`."""
         self._report(HandoverChanged, asker=self._log.name_of(target), epoch=epoch.counter, step=step, seconds=seconds)
 
-    def fitness_changed(self, handicap: Handicap) -> None:
-        self._report(
-            FitnessChanged, handicap=handicap.cause, seconds=handicap.seconds, best_seconds=handicap.best_seconds
-        )
+    def fitness_changed(self, reason: UnfitReason) -> None:
+        self._report(FitnessChanged, handicap=reason.cause, seconds=reason.seconds, best_seconds=reason.best_seconds)
 
     # Log entries. These events wait for `flush`.
 

@@ -7,7 +7,7 @@ supervisor reports which programs run, and the reference lists the servers that 
 
 The conclusions rest on replies, so a real firewall gives the same service and the same voters as the injected fault
 `/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without a
-coordinator, and how slow a disk is.
+coordinator, and a slow disk while no coordinator reports its measurements.
 
 `state` defines the possible results. Begin at `_Assessment.state`, then read `_service` and `_voter`. A *blank* voter
 is one that has returned with an empty disk. It has a voter's name, but reports the role "learner", and cannot vote yet.
@@ -22,12 +22,14 @@ from coreto.core.health.observations import BrokerPath, Copy, Observations, Proc
 from coreto.core.health.state import ClusterState, Service, Voter, VoterState
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Halted
-from coreto.wire.vitals import Handicap
+from coreto.wire.vitals import UnfitReason
 
 HEARD_SECONDS = 3.5 * DEFAULTS.heartbeat
 """A voter that has answered the coordinator within this time is in contact with it."""
 LOST_SECONDS = DEFAULTS.quorum_timeout
 """A voter that has not answered for this long is out of contact. A silence between these two limits proves nothing."""
+RETRANSMISSION_SECONDS = 3.0
+"""TCP needs this long to deliver a packet that was lost four times in a row."""
 UNLISTED_SECONDS = DEFAULTS.reference_expiry + DEFAULTS.reference_heartbeat
 """The reference lists a stopped server for at most this long."""
 SLOW_DISK_SECONDS = DEFAULTS.quorum_timeout
@@ -84,7 +86,7 @@ class _Assessment:
         lost_disks, survivor = self._lost_data() if service == "lost_data" else ((), "")
         # Only then is what `source` says about the coordinator and the class known to be up to date.
         is_current = service in ("working", "external")
-        slow_disks = self._slow_disks(voters) if service in ("working", "electing", "unknown") else ()
+        slow_disks = self._slow_disks(voters) if service in ("working", "electing", "unknown") else {}
         return ClusterState(
             service=service,
             coordinator=source.name if service == "working" else source.coordinator if is_current else "",
@@ -114,9 +116,10 @@ class _Assessment:
             contact_count=self._contact_count(voters, service),
             spare_count=self._spare_count(voters) if service == "working" else None,
             is_margin_exact=not self._has_cut(voters),
-            slow_disks=slow_disks,
-            disk_seconds=max((self._report.disk_delays[name] for name in slow_disks), default=0.0),
-            handicaps={name: handicap for name in alive if (handicap := self._handicap(name))},
+            slow_disks=tuple(slow_disks),
+            disk_seconds=max(slow_disks.values(), default=0.0),
+            slow_writes=self._coordinator.slow_writes if self._coordinator else None,
+            unfit={name: reason for name in alive if (reason := self._unfit_reason(name))},
             warnings=self._report.warnings,
         )
 
@@ -169,12 +172,10 @@ class _Assessment:
         return not is_listed and (name in self._statuses or self._is_only_heard(name))
 
     def _is_blocked(self, name: str, role: str) -> bool:
-        """Whether an injected fault cuts the messages from a server to the proxy or the reference."""
+        """Whether an injected fault cuts the messages from a server to a role."""
         return (name, role) in self._report.cuts and name in self._processes
 
     def _lacks_proxy(self, name: str) -> bool:
-        if self._is_blocked(name, "proxy"):
-            return True
         if name in self._statuses:
             return self._statuses[name].reaches_proxy is False
         return self._coordinator is not None and name in self._coordinator.without_proxy
@@ -308,9 +309,9 @@ class _Assessment:
         copy = (coordinator.copies or {}).get(name)
         state = process if process != "running" else self._state_of_follower(name, copy, coordinator)
         silent = copy.silent if copy else None
-        # The coordinator's `behind` is about the voter's former disk, so we show none.
+        # The coordinator's `behind` is about the voter's former disk, so only the voter's own reply shows its progress.
         if is_blank or name in coordinator.learners:
-            return Voter(state, None, silent, is_rejoining=name in coordinator.learners)
+            return Voter(state, _shorter_by(status, coordinator), silent, is_rejoining=name in coordinator.learners)
         # `behind` is None until the voter has confirmed an entry to this coordinator.
         has_replied = copy is not None and copy.behind is not None
         # The coordinator's `behind` dates from the voter's last reply, and the disk may have been wiped since. So we
@@ -325,10 +326,8 @@ class _Assessment:
         if state == "cut_off" and has_longer_log:
             # Its own log is longer than the coordinator knows, because its acknowledgements were lost.
             behind = None
-        lacks_figure = behind is None and state == "alive"
-        if lacks_figure and own_last is not None and coordinator.last:
-            # Compare the lengths instead. Equal lengths do not prove equal logs, so 0 becomes "unknown".
-            behind = max(0, coordinator.last - own_last) or None
+        if behind is None and state == "alive":
+            behind = _shorter_by(status, coordinator)
         return Voter(state, behind, silent, has_replied=has_replied, has_data=has_data)
 
     def _has_just_replied(self, name: str, copy: Copy | None, coordinator: ServerStatus) -> bool:
@@ -376,20 +375,24 @@ class _Assessment:
             return "cut_off"
         return self._state_of_silent(name)
 
-    def _handicap(self, name: str) -> Handicap | None:
-        """Return why a voter cannot serve. If it has not answered us, the coordinator may have heard that."""
+    def _unfit_reason(self, name: str) -> UnfitReason | None:
+        """Return why a voter is unfit. If it has not answered us, the coordinator may have heard that."""
         if self._coordinator is None or self._was_restarted(name):
             return None
-        handicap = self._statuses.get(name, self._coordinator).handicaps.get(name)
-        # The verdict is a few rounds old, and must not contradict what the same reply says about the proxy.
-        is_over = handicap is not None and handicap.cause == "proxy" and not self._lacks_proxy(name)
-        return None if is_over else handicap
+        return self._statuses.get(name, self._coordinator).unfit.get(name)
 
     def _usual_silence(self, name: str) -> float:
-        """Return the seconds for which a live voter may be silent. One that is known to be slow gets its delay on
-        top, twice: a stop may follow a sync."""
-        handicap = self._handicap(name)
-        return HEARD_SECONDS + (2 * handicap.seconds if handicap else 0.0)
+        """Return the seconds for which the coordinator may not hear a live voter.
+
+        If either of them is known to be slow, its delay comes on top, twice: a stop may follow a sync. On a link that
+        loses packets, TCP's pauses are far longer than the mean delay.
+        """
+        assert self._coordinator is not None
+        reasons = [reason for end in (name, self._coordinator.name) if (reason := self._unfit_reason(end))]
+        delays = [2 * reason.seconds for reason in reasons]
+        if any(reason.cause == "links" for reason in reasons):
+            delays.append(RETRANSMISSION_SECONDS)
+        return HEARD_SECONDS + max(delays, default=0.0)
 
     def _state_without_coordinator(self, name: str, service: Service) -> VoterState:
         if self._was_restarted(name):
@@ -490,9 +493,17 @@ class _Assessment:
     def _has_slow_disk(self, name: str) -> bool:
         return self._report.disk_delays.get(name, 0.0) >= SLOW_DISK_SECONDS
 
-    def _slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
-        """Return the voters with a slow disk for which a write waits. A majority can commit without a slow follower,
-        but a coordinator does nothing else during a sync."""
+    def _slow_disks(self, voters: Mapping[str, Voter]) -> dict[str, float]:
+        """Return the voters with a disk so slow that a write may time out, and for how long it waits."""
+        if self._coordinator is None or not self._coordinator.measures_writes:
+            return {name: self._report.disk_delays[name] for name in self._injected_slow_disks(voters)}
+        measured = self._coordinator.slow_writes
+        if measured is None or measured.seconds < 2 * SLOW_DISK_SECONDS:  # a write may wait for two syncs
+            return {}
+        return {name: measured.seconds for name, part in measured.causes.items() if part == "disk"}
+
+    def _injected_slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
+        """A majority can commit without a slow follower, but a coordinator does nothing else during a sync."""
         usable_names = [
             name for name, voter in voters.items() if not self._is_stopped(name) and voter.state != "cut_off"
         ]
@@ -514,6 +525,13 @@ def _current_processes(observations: Observations, processes: Processes | None) 
     if (processes.position, processes.time) >= (observations.position, observations.began_at):
         return dict(processes.states)
     return {name: "running" if name in observations.statuses else state for name, state in processes.states.items()}
+
+
+def _shorter_by(status: ServerStatus | None, coordinator: ServerStatus) -> int | None:
+    """Compare the lengths of two logs. Equal lengths do not prove equal logs, so 0 becomes None, for "unknown"."""
+    if status is None or status.last is None or not coordinator.last:
+        return None
+    return max(0, coordinator.last - status.last) or None
 
 
 def _recency(status: ServerStatus) -> tuple[bool, int, int]:

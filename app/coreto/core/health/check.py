@@ -418,4 +418,5 @@ def _rejoining_names(state: ClusterState) -> set[str]:
 def _outline(state: ClusterState) -> ClusterState:
     """Return a state without the figures that change all the time."""
     voters = {name: msgspec.structs.replace(voter, behind=None, silent=None) for name, voter in state.voters.items()}
-    return msgspec.structs.replace(state, voters=voters, epoch=None, last=None, statuses={}, warnings=(), handicaps={})
+    without_delays = msgspec.structs.replace(state, unfit={}, slow_writes=None, disk_seconds=0.0)
+    return msgspec.structs.replace(without_delays, voters=voters, epoch=None, last=None, statuses={}, warnings=())

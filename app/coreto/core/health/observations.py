@@ -14,7 +14,7 @@ from typing import Any, Literal
 import msgspec
 
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
-from coreto.wire.vitals import Handicap
+from coreto.wire.vitals import SlowWrites, UnfitReason
 
 ProcessState = Literal["running", "paused", "killed", "down"]
 """What the supervisor knows of a program. `paused` and `killed` are injected faults; `down` means that it stopped by
@@ -67,11 +67,14 @@ class ServerStatus(msgspec.Struct, frozen=True):
     commit: int | None = None
     """The highest log index that it knows to be committed."""
     rank: int | None = None
-    handicaps: Mapping[str, Handicap] = {}
-    """Why voters cannot serve as the coordinator, by name."""
+    unfit: Mapping[str, UnfitReason] = {}
+    """Why voters are unfit to coordinate, by name."""
     preempts: bool | None = None
     handover_delay: float | None = None
     """If it outranks the coordinator: whether it will ask to take over, and after how many seconds without trouble."""
+    measures_writes: bool = False
+    """Whether it is a coordinator that would report `slow_writes`. Older ones do not, nor any that uses JetStream."""
+    slow_writes: SlowWrites | None = None
 
     @property
     def is_coordinator(self) -> bool:
@@ -177,17 +180,26 @@ def read_status(data: Mapping[str, Any]) -> ServerStatus:
         has_name_requests=bool(data.get("requested")),
         commit=_whole_number(data.get("commit")),
         rank=_whole_number(data.get("rank")),
-        handicaps=_handicaps(data.get("handicaps")),
+        unfit=_unfit_reasons(data.get("handicaps")),
         preempts=_flag(data.get("preempt")),
         handover_delay=_seconds(data.get("handover_delay")),
+        measures_writes="slow_writes" in data,
+        slow_writes=_slow_writes(data.get("slow_writes")),
     )
 
 
-def _handicaps(value: object) -> dict[str, Handicap]:
+def _unfit_reasons(value: object) -> dict[str, UnfitReason]:
     try:
-        return msgspec.convert(value or {}, dict[str, Handicap])
+        return msgspec.convert(value or {}, dict[str, UnfitReason])
     except msgspec.ValidationError:
         return {}
+
+
+def _slow_writes(value: object) -> SlowWrites | None:
+    try:
+        return msgspec.convert(value, SlowWrites)
+    except msgspec.ValidationError:
+        return None
 
 
 def _seconds(value: object) -> float | None:

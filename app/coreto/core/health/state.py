@@ -14,7 +14,7 @@ import msgspec
 from coreto.core.health.observations import BrokerPath, ProcessState, ServerStatus
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import AddressChanged, DiskRoom, Halted, RoleEnded, StreamTrouble
-from coreto.wire.vitals import Handicap
+from coreto.wire.vitals import SlowWrites, UnfitReason
 
 Service = Literal["working", "electing", "no_quorum", "lost_data", "silent", "external", "unknown"]
 """What the servers can do together:
@@ -49,6 +49,8 @@ Condition = Literal["healthy", "degraded", "unsent", "misrouted", "electing", "r
 something else has a fault. `unsent`, `misrouted` and `refused` are as in `Writes`, and `electing` and `silent` as in
 `Service`."""
 
+SLOW_WRITE_SECONDS = 0.5
+"""From this duration of a write on, the first line of the verdict says that the chat works slowly."""
 BEHIND_MAX = 2_000
 """A voter that lacks more log entries than this makes the cluster `degraded`."""
 
@@ -150,18 +152,22 @@ class ClusterState(msgspec.Struct, frozen=True):
     """The voters whose disks make every write so slow that it may time out."""
     warnings: tuple[AddressChanged | DiskRoom | StreamTrouble, ...] = ()
     """Problems of the supervisor's computer, and of the NATS stream."""
-    handicaps: Mapping[str, Handicap] = {}
-    """Why live voters cannot serve as the coordinator, according to their own measurements."""
+    unfit: Mapping[str, UnfitReason] = {}
+    """Why live voters are unfit to coordinate, according to their own measurements."""
     disk_seconds: float = 0.0
-    """The longest delay of the `slow_disks`."""
+    """How long a write waits for the `slow_disks`."""
+    slow_writes: SlowWrites | None = None
+    """The coordinator's measurement, if writes are lastingly slow."""
 
     @property
     def works_slowly(self) -> bool:
         """Whether messages are stored, but wait for a slow server."""
         if self.writes == "slow":
             return self.service == "working" and self.disk_seconds < DEFAULTS.broker_budget
-        handicap = self.handicaps.get(self.coordinator)
-        return self.writes == "stored" and handicap is not None and handicap.is_slowness
+        reason = self.unfit.get(self.coordinator)
+        has_slow_coordinator = reason is not None and reason.is_slowness
+        has_slow_writes = self.slow_writes is not None and self.slow_writes.seconds >= SLOW_WRITE_SECONDS
+        return self.writes == "stored" and (has_slow_coordinator or has_slow_writes)
 
     @property
     def majority(self) -> int:
@@ -258,7 +264,8 @@ class ClusterState(msgspec.Struct, frozen=True):
             self.cut_from_reference,
             self.false_announcement,
             self.slow_disks,
-            self.handicaps,
+            self.slow_writes,
+            self.unfit,
             self.warnings,
         )
         return self.service != "working" or not has_roles or not has_voters or any(troubles)

@@ -11,7 +11,6 @@ the broker, from a follower, or directly to this server's own port. Who may do w
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -26,13 +25,13 @@ from coreto.core.consensus.election import Election
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import DirectOrigin, Origin
 from coreto.core.consensus.replica import Replica, Role
+from coreto.core.server.fitness_monitor import FitnessMonitor
 from coreto.wire.log import APPLY_VERSION, Position
 from coreto.wire.names import printable
 from coreto.wire.publication import Announcement
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, Clock, Incoming, Members, Promote, Remove, Status
 from coreto.wire.services import Election as ElectionRequest
-from coreto.wire.vitals import Handicap
 
 CHANGES_MAX = 16
 """Maximum requests that wait for a membership change."""
@@ -57,7 +56,9 @@ class AdminRequests:
         membership: Membership,
         chat: Chat,
         berkeley: Berkeley,
+        fitness_monitor: FitnessMonitor,
     ) -> None:
+        self._fitness_monitor = fitness_monitor
         self._identity = context.identity
         self._log = context.log
         self._clock = context.clock
@@ -77,8 +78,6 @@ class AdminRequests:
         """Whether the latest announcement cannot be from one of our voters: it has no epoch, or names no voter.
         An external server that shares our proxy may announce itself too, and `status` then warns about that."""
         self.started_at = 0.0
-        self.list_handicaps: Callable[[float], dict[str, Handicap]] = lambda _now: {}
-        """Returns why voters cannot serve, by name. `Node` sets this function."""
 
     def on_announcement(self, announcement: Announcement) -> None:
         """Remember the name of an announced coordinator; `status` reports it (protocol.md §2)."""
@@ -191,10 +190,12 @@ class AdminRequests:
         return status | self._replication_status(now) | self._berkeley.status(now)
 
     def _fitness_status(self, now: float) -> dict[str, Any]:
-        """Return why voters cannot serve, and what we wait for if we outrank the coordinator."""
+        """Return why voters are unfit or writes are slow, and what we wait for if we outrank the coordinator."""
         status: dict[str, Any] = {}
-        if handicaps := self.list_handicaps(now):
-            status["handicaps"] = msgspec.to_builtins(handicaps)
+        if unfit_voters := self._fitness_monitor.unfit_voters(now):
+            status["handicaps"] = msgspec.to_builtins(unfit_voters)
+        if self._replica.is_established and self._replica.voters_measure:
+            status["slow_writes"] = msgspec.to_builtins(self._fitness_monitor.slow_writes)
         if self._replica.outranks_coordinator():
             status |= {"preempt": self._preempts, "handover_delay": self._replica.handover.target.delay}
         return status

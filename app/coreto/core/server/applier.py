@@ -32,6 +32,7 @@ class Applier:
         intake: RequestIntake,
         hashes: StateHashes,
         heartbeats: Heartbeats,
+        publisher: Publisher,
     ) -> None:
         self._log = context.log
         self._outbox = context.outbox
@@ -41,7 +42,7 @@ class Applier:
         self._intake = intake
         self._hashes = hashes
         self._heartbeats = heartbeats
-        self._publisher = Publisher(context, replica, chat)
+        self._publisher = publisher
         self._announced_epoch = EPOCH_ZERO
         """The latest epoch in which we have announced that we are the coordinator."""
 
@@ -70,7 +71,7 @@ class Applier:
         replica.reports.flush()
         if len(applied) > 1:
             self._outbox.flush_answers()  # the clients can send their next requests while we publish
-        self._publisher.publish(applied)
+        self._publisher.publish(applied, now)
 
     def _apply_entries(self) -> list[AppliedEntry]:
         chat = self._chat

@@ -19,6 +19,7 @@ from coreto.core.chat.moderation import silenced_machines
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.replica import Replica, Role
+from coreto.core.server.delays import RoundTrips
 from coreto.core.server.peer_addresses import PeerAddresses
 from coreto.wire.broker_messages import Ready
 from coreto.wire.log import Epoch
@@ -66,6 +67,7 @@ class Heartbeats:
         self.times_next_ready = False
         self.times_every_ready = False
         """Set by `FitnessMonitor`: whether READY asks the broker for an `Echo`, once or until further notice."""
+        self.round_trips = RoundTrips(retry_seconds=min(context.settings.copy_after))
 
     def deadline(self) -> float:
         if self.is_idle:
@@ -112,12 +114,13 @@ class Heartbeats:
         if self.times_next_ready or self.times_every_ready:
             self.times_next_ready = False
             ready = msgspec.structs.replace(ready, sent_at=now)
+            self.round_trips.on_probe(now)
         self._outbox.send_broker(ready)
 
     def _make_ready(self, now: float) -> Ready:
         identity, replica = self._identity, self._replica
         is_voter = any(voter.replica == identity.replica for voter in self._log.config.voters)
-        handicap = self._election.fitness.handicap
+        unfit_reason = self._election.fitness.reason
         return Ready(
             name=identity.name,
             replica=identity.replica,
@@ -129,7 +132,7 @@ class Heartbeats:
             applied=self._chat.applied,
             was_served=self.was_served,
             is_stranded=not is_voter and not replica.has_live_coordinator(now),
-            is_slow=handicap is not None and handicap.is_slowness,
+            is_slow=unfit_reason is not None and unfit_reason.cause != "proxy",
         )
 
     # The reference.

@@ -57,6 +57,7 @@ from coreto.core.server.handshake import HelloHandshake
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.message_filter import MessageFilter
 from coreto.core.server.peer_addresses import PeerAddresses
+from coreto.core.server.publisher import Publisher
 from coreto.core.server.repeated_heartbeats import RepeatedHeartbeats
 from coreto.core.server.request_intake import RequestIntake
 from coreto.core.server.requests import RequestTable
@@ -67,7 +68,7 @@ from coreto.core.server.stored_state import StoredState
 from coreto.core.server.table_scrub import TableScrub
 from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
-from coreto.wire.broker_messages import BackendMessage, Echo, OtherCluster, RegisterSession, Work
+from coreto.wire.broker_messages import BackendMessage, Echo, OtherCluster, Overdue, RegisterSession, Work
 from coreto.wire.envelope import read
 from coreto.wire.log import APPLY_VERSION, Batch
 from coreto.wire.peer import (
@@ -153,7 +154,6 @@ class Node:
             context, self.replica, self.election, self.membership, self._heartbeats, self._writer
         )
         self._create_request_components(context, stored)
-        self._admin.list_handicaps = self.fitness_monitor.handicaps
         self._handlers = self._peer_handlers()
         self._outbox.list_endpoints = self._server_list
 
@@ -194,11 +194,14 @@ class Node:
     def _create_request_components(self, context: Context, stored: StoredState) -> None:
         """Create the components that lead from a request to its reply."""
         replica, chat = self.replica, self.chat
-        self._admin = AdminRequests(context, replica, self.election, self.membership, chat, self.berkeley)
+        self._admin = AdminRequests(
+            context, replica, self.election, self.membership, chat, self.berkeley, self.fitness_monitor
+        )
         self.requests = RequestTable(context, replica, chat, self._indexer, self._admin.status_reply)
         self._intake = RequestIntake(context, replica, self.requests, self._admin, self.berkeley, stored.promised)
+        publisher = Publisher(context, replica, chat, self.fitness_monitor.proxy_outage)
         self._applier = Applier(
-            context, replica, chat, self.requests, self._intake, self._divergence.hashes, self._heartbeats
+            context, replica, chat, self.requests, self._intake, self._divergence.hashes, self._heartbeats, publisher
         )
 
     # Input.
@@ -259,7 +262,10 @@ class Node:
         """Handle a message from the broker."""
         self.lamport.receive(message.clock)
         if isinstance(message, Echo):
-            self.fitness_monitor.broker_round_trips.on_reply(message.sent_at, now)
+            self._heartbeats.round_trips.on_reply(message.sent_at, now)
+            return
+        if isinstance(message, Overdue):
+            self.fitness_monitor.on_overdue_request(now)
             return
         # `Work` brings clients' requests. `is_established`: we are the coordinator, and our noop is committed.
         if isinstance(message, Work) and self.replica.is_established:
@@ -670,7 +676,7 @@ class Node:
         self.replica.on_append_accepted(message, now)
 
     def _on_handover_request(self, message: HandoverRequest, now: float) -> None:
-        if not self.membership.is_replacing:  # only the coordinator that began a replacement finishes it (M5)
+        if self.fitness_monitor.may_hand_over:
             self.replica.on_handover_request(message, now)
 
     def _on_pre_vote(self, message: PreVote, now: float) -> None:

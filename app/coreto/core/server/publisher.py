@@ -17,6 +17,7 @@ from coreto.core.chat.moderation import is_withheld, visible_text
 from coreto.core.chat.replies import message_id
 from coreto.core.consensus.context import Context
 from coreto.core.interfaces import SharedLog
+from coreto.core.server.proxy_outage import ProxyOutage
 from coreto.core.settings import REPUBLISH_MAX
 from coreto.wire.log import ChannelCommand, Command, Entry, MarkedCommand
 from coreto.wire.publication import Publication
@@ -30,7 +31,8 @@ _CHANGE_SENTENCES = {"topic": "topic_changed", "rename": "channel_renamed", "rem
 class Publisher:
     """Publishes stored messages in the order of the log."""
 
-    def __init__(self, context: Context, consensus: SharedLog, chat: Chat) -> None:
+    def __init__(self, context: Context, consensus: SharedLog, chat: Chat, outage: ProxyOutage) -> None:
+        self._outage = outage
         self._consensus = consensus
         self._log = context.log
         self._chat = chat
@@ -38,7 +40,7 @@ class Publisher:
         self._catalogue = context.catalogue
         self._publishes_changes = not context.settings.older_forms
 
-    def publish(self, just_applied: Sequence[AppliedEntry]) -> None:
+    def publish(self, just_applied: Sequence[AppliedEntry], now: float) -> None:
         """Publish all stored messages that have not been published yet. `just_applied`: the entries that were applied
         in this iteration, with their outcomes."""
         consensus = self._consensus
@@ -46,12 +48,13 @@ class Publisher:
         if not consensus.is_established or consensus.published_index >= last:
             return
         has_applied_own_noop = last >= consensus.noop_position.index
-        if not has_applied_own_noop:
+        if not has_applied_own_noop or self._outage.holds_publications:
             return
+        self._outage.before_publishing(now)
         first = max(consensus.published_index, last - REPUBLISH_MAX) + 1
         first_just_applied = last - len(just_applied) + 1
         has_backlog = first < first_just_applied
-        # We applied some of these entries before we became the coordinator, and have not kept their outcomes.
+        # We applied some of these entries as a follower or without the proxy, and have not kept their outcomes.
         if has_backlog:
             for index, seq, topic, entry in sorted(self._inherited_messages(first, last)):
                 self._publish_message(index, seq, topic, entry)

@@ -59,6 +59,8 @@ class MeasuredRole(msgspec.Struct, frozen=True, omit_defaults=True):
     rank: int = 0
     commit: int | None = None
     """How far the log of a server is committed, if it sends no reports of its log."""
+    unfit_cause: str = ""
+    """The `UnfitReason.cause` of an unfit voter."""
 
 
 class Measurement(msgspec.Struct, frozen=True):
@@ -149,6 +151,7 @@ def _measured_role(state: ClusterState, name: str, faults: FaultsInForce | None)
         membership,
         is_unreachable=role_state == "unresponsive" and bool(membership) and not is_observed,
         has_lost_disk=name in state.lost_disks or (voter is not None and voter.is_rejoining),
+        unfit_cause=state.unfit[name].cause if name in state.unfit else "",
     )
     # A supervised server reports its log in events, so the page needs no `commit` for it.
     is_reporting = name in state.programs

@@ -1,16 +1,23 @@
-"""Says which voters cannot serve as the coordinator, and why the highest rank does not coordinate."""
+"""Says which voters are unfit, why writes are slow, and why the highest rank does not coordinate."""
 
 from __future__ import annotations
 
 from coreto.core.health.state import ClusterState
-from coreto.journal.event_sentences import describe_handicap, write_span
+from coreto.journal.event_sentences import describe_unfit_reason, write_span
 from coreto.texts import N_, _
+from coreto.wire.vitals import SlowWrites
+
+_SLOW_PARTS = {
+    "disk": N_("slow disk at {names}"),
+    "processor": N_("too little CPU time at {names}"),
+    "links": N_("slow links at {names}"),
+}
 
 
-def handicap_text(state: ClusterState, name: str) -> str:
-    """Return the measured reason why a voter cannot serve, or an empty string if it can."""
-    handicap = state.handicaps.get(name)
-    if handicap is None:
+def unfit_text(state: ClusterState, name: str) -> str:
+    """Return the measured reason why a voter is unfit, or an empty string if it is not."""
+    reason = state.unfit.get(name)
+    if reason is None:
         return ""
     if name == state.coordinator:
         template = N_("{who} still coordinates, but {why}")
@@ -18,12 +25,24 @@ def handicap_text(state: ClusterState, name: str) -> str:
         template = N_("{who} has a higher rank, but {why}")
     else:
         template = N_("{who} is unfit: {why}")
-    return _(template, who=name, why=describe_handicap(handicap.cause, handicap.seconds, handicap.best_seconds))
+    return _(template, who=name, why=describe_unfit_reason(reason.cause, reason.seconds, reason.best_seconds))
+
+
+def slow_writes_text(slow_writes: SlowWrites | None) -> str:
+    """Say how long a write takes, and what it waits for. Return an empty string if writes are prompt."""
+    if slow_writes is None:
+        return ""
+    causes = []
+    for part, template in _SLOW_PARTS.items():
+        if names := [name for name, cause in slow_writes.causes.items() if cause == part]:
+            causes.append(_(template, names=", ".join(names)))
+    time = f"{round(slow_writes.seconds, 1) * 1000:.0f} ms"
+    return _("a write takes about {time}: {causes}", time=time, causes="; ".join(causes))
 
 
 def waiting_text(state: ClusterState) -> str:
-    """Say why the highest rank that can serve does not coordinate, or return an empty string."""
-    name = next((name for name in _higher_ranks(state) if name not in state.handicaps), "")
+    """Say why the highest fit rank does not coordinate, or return an empty string."""
+    name = next((name for name in _higher_ranks(state) if name not in state.unfit), "")
     if not name:
         return ""
     status = state.statuses[name]

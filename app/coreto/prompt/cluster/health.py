@@ -22,7 +22,7 @@ from coreto.core.health.state import BEHIND_MAX as BEHIND_MAX  # noqa: PLC0414 -
 from coreto.core.health.state import ClusterState, Voter, VoterState
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
-from coreto.prompt.cluster.fitness import handicap_text, waiting_text
+from coreto.prompt.cluster.fitness import slow_writes_text, unfit_text, waiting_text
 from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, stop_text, view_of
 from coreto.prompt.cluster.summary import line_of, margin_of
 from coreto.prompt.session import ChatSession
@@ -114,7 +114,12 @@ def health_of(view: ClusterView) -> Health:
 def verdict_of(view: ClusterView) -> Verdict:
     state = view.state
     names = tuple(dict.fromkeys((*_reported_voters(view), *state.stops)))  # a stopped learner is only in `stops`
-    details = (_cause_of(view), *(_trouble_of(name, state) for name in names), *_lesser_problems(view))
+    details = (
+        _cause_of(view),
+        _slowness_of(state),
+        *(_trouble_of(name, state) for name in names),
+        *_lesser_problems(view),
+    )
     sentences = tuple(_as_sentence(text, (*view.servers, *names)) for text in details if text)
     return Verdict(line_of(state), margin_of(state), sentences)
 
@@ -134,7 +139,9 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
     if state.writes == "misrouted":  # `view.problem` leaves out the cause, to fit the status line
         template = N_("the broker gets no answer from the coordinator {name}: messages that go through it may fail")
         worst_problem = _(template, name=view.coordinator)
-    return tuple(filter(None, (worst_problem, *voter_problems, *_lesser_problems(view, names_servers=True))))
+    return tuple(
+        filter(None, (worst_problem, _slowness_of(state), *voter_problems, *_lesser_problems(view, names_servers=True)))
+    )
 
 
 def _reported_voters(view: ClusterView) -> tuple[str, ...]:
@@ -158,6 +165,14 @@ def _cause_of(view: ClusterView) -> str:
     if state.writes == "unknown" and state.service == "unknown" and state.stream_failure is None:
         return _("No majority of the servers has answered in time.")
     return "" if state.writes in ("misrouted", "waiting") or state.service == "no_quorum" else view.problem
+
+
+def _slowness_of(state: ClusterState) -> str:
+    """Describe slow writes, unless the sentence about an unfit coordinator says the same."""
+    reason = state.unfit.get(state.coordinator)
+    if reason and state.slow_writes and state.slow_writes.causes == {state.coordinator: reason.cause}:
+        return ""
+    return slow_writes_text(state.slow_writes)
 
 
 def _lesser_problems(view: ClusterView, *, names_servers: bool = False) -> tuple[str, ...]:
@@ -260,14 +275,17 @@ def _trouble_of(name: str, cluster: ClusterState) -> str:
         return stop
     if voter.is_rejoining and not cluster.coordinator:
         return _("{name} came back with a blank disk, and votes again only once a coordinator admits it", name=name)
+    if voter.is_rejoining and voter.behind:
+        template = N_("{name} came back without its data, and is copying the log (missing entries: {count})")
+        return _(template, name=name, count=voter.behind)
     if voter.is_rejoining:
         template = N_(
             "{name} came back with another data folder, or an empty one, and does not vote yet. That usually ends by "
             "itself within seconds; if it lasts, type /promote {name}"
         )
         return _(template, name=name)
-    if name in cluster.handicaps:
-        return handicap_text(cluster, name)
+    if name in cluster.unfit:
+        return unfit_text(cluster, name)
     if voter.state == "alive" and voter.is_far_behind:
         return _("{name} is {count} log entries behind", name=name, count=voter.behind)
     return ""

@@ -15,7 +15,7 @@ from collections import deque
 import msgspec
 
 from coreto.core.health.state import VoterState, epoch_name
-from coreto.prompt.cluster.fitness import handicap_text
+from coreto.prompt.cluster.fitness import unfit_text
 from coreto.prompt.cluster.state import ClusterView, cut_links, link_warning
 from coreto.prompt.cluster.summary import voters_noun
 from coreto.texts import N_, SENTENCES, _
@@ -140,10 +140,10 @@ class Notices:
     def _compare_fitness(self, view: ClusterView) -> None:
         """Give the measured reason once, when a voter becomes unfit. Only its own reply shows that this has ended."""
         state = view.state
-        for name in sorted(state.handicaps.keys() - self._unfit_names):
-            self.add(f"{handicap_text(state, name)}.")
-        cured_names = {name for name, status in state.statuses.items() if name not in status.handicaps}
-        self._unfit_names = (self._unfit_names - cured_names) | state.handicaps.keys()
+        for name in sorted(state.unfit.keys() - self._unfit_names):
+            self.add(f"{unfit_text(state, name)}.")
+        recovered_names = {name for name, status in state.statuses.items() if name not in status.unfit}
+        self._unfit_names = (self._unfit_names - recovered_names) | state.unfit.keys()
 
     def _compare_class(self, view: ClusterView) -> None:
         """Report that the teacher has closed or opened the class, unless the user did so here, or this is the first
@@ -166,7 +166,7 @@ class Notices:
             # The previous check found all of these cut off too, and at least one has not been reported.
             if set(names) <= set(former_cuts.get(role, ())) and not set(names) <= reported_names:
                 self._cut_names[role] = reported_names | set(names)
-                self.add(link_warning(role, names))
+                self.add(link_warning(role, names, state.coordinator))
         # Report the repair only if a cut would show: all roles work, and the voters in question are alive.
         are_links_known = state.service == "working" and state.has_proxy and state.has_reference
         is_anybody_away = any(not names.isdisjoint(new_view.unhealthy_voters) for names in self._cut_names.values())

@@ -142,7 +142,7 @@ def view_of(
     else:
         problems = _describe_problems(state, faults)
     problem, *other_problems = problems or [""]
-    link_warnings = tuple(link_warning(role, names) for role, names in cut_links(state).items())
+    link_warnings = tuple(link_warning(role, names, state.coordinator) for role, names in cut_links(state).items())
     # A failure of the NATS stream is left out here: `_describe_outage` makes it the problem.
     machine_warnings = tuple(notice(event) for event in state.warnings if event is not state.stream_failure)
     return ClusterView(state, problem, link_warnings, machine_warnings, offset, tuple(other_problems))
@@ -187,7 +187,9 @@ def cut_links(state: ClusterState) -> dict[str, tuple[str, ...]]:
     return {role: names for role, names in cuts.items() if names and state.service == "working"}
 
 
-def link_warning(role: str, names: Sequence[str]) -> str:
+def link_warning(role: str, names: Sequence[str], coordinator: str = "") -> str:
+    if role == "proxy" and coordinator and coordinator not in names:
+        return _("The proxy is cut off from {names}, but the coordinator reaches it.", names=", ".join(names))
     return _(_LINK_WARNINGS[role], names=", ".join(names))
 
 

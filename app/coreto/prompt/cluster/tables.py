@@ -21,15 +21,22 @@ from typing import Any
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
+from coreto.core.health.observations import read_status
 from coreto.core.health.state import VoterState
+from coreto.journal.event_sentences import describe_unfit_reason
 from coreto.output.dates import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
+from coreto.prompt.cluster.fitness import slow_writes_text
 from coreto.prompt.cluster.state import ABSENT, ROLE_LABELS, RUNNING_STATES, STATE_LABELS, ClusterView, state_details
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
 from coreto.wire.request_readers import read_address
 
 STATUS_LABELS = {
+    "handicaps": N_("unfit voters"),
+    "slow_writes": N_("slow writes"),
+    "preempt": N_("may take over"),
+    "handover_delay": N_("handover delay (s)"),
     "server": N_("answered by"),
     "role": N_("role"),
     "coordinator": N_("coordinator"),
@@ -114,7 +121,16 @@ def status_facts(status: Mapping[str, Any]) -> tuple[Fact, ...]:
     # `conflict` says that somebody has announced another coordinator than the elected one. Show that as a sentence.
     if "conflict" in status:
         status = {**status, "conflict": conflict_of(status)}
-    return tuple(Fact(key, _label(key), value) for key, value in status.items() if key not in hidden_keys)
+    parsed = read_status(status)
+    if parsed.slow_writes is None:
+        hidden_keys.add("slow_writes")
+    unfit = (
+        f"{name}: {describe_unfit_reason(why.cause, why.seconds, why.best_seconds)}"
+        for name, why in parsed.unfit.items()
+    )
+    texts = {"handicaps": "; ".join(unfit), "slow_writes": slow_writes_text(parsed.slow_writes)}
+    shown = {key: value for key, value in status.items() if key not in hidden_keys}
+    return tuple(Fact(key, _label(key), value, text=texts.get(key, "")) for key, value in shown.items())
 
 
 def _label(key: str) -> str:

@@ -15,6 +15,9 @@ export const wearsRoof = (role) => isPresent(role) && role.part === "coordinator
 
 const SIGNS = { down: "✕", paused: "‖", unknown: "?" };
 
+/** Whether the latest check found a voter unfit to coordinate. @param {string} name */
+const isUnfit = (name) => Boolean(page.state.measured?.roles[name]?.unfit_cause);
+
 /** "follower", "✕ down" … A learner is always called one; the sign says what has happened to it. @param {Role} role */
 export function partOf({ name, life, part, contact, hasLostDisk }) {
   const { parts } = frameTexts();
@@ -26,11 +29,12 @@ export function partOf({ name, life, part, contact, hasLostDisk }) {
   if (learner) return learner;
   if (hasLostDisk) return parts.blank;
   if (contact === "unknown" || isUnclassified(page.state, name)) return parts.unsure;
+  if (isUnfit(name) && (part === "follower" || part === "coordinator")) return `▲ ${parts.unfit}`;
   return Object.hasOwn(parts, part) ? parts[part] : part;
 }
 
 /** The class for the text of `partOf`. @param {Role} role */
-export const partLook = (role) => (role.life !== "up" || role.contact === "silent" || isCutOff(page.state, role.name) ? "part bad strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
+export const partLook = (role) => (role.life !== "up" || role.contact === "silent" || isCutOff(page.state, role.name) ? "part bad strong" : isUnfit(role.name) ? "part warn strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
 
 /** The classes of a server's picture. @param {Role} role */
 export const lookOf = ({ name, life }) => (isLearner(page.state, name) || isExternal(page.state, name) ? `${life} learner` : life);

@@ -112,6 +112,7 @@
  * @property {Role["membership"]} [membership]
  * @property {boolean} [is_unreachable]
  * @property {boolean} [has_lost_disk]
+ * @property {string} [unfit_cause]
  * @property {string} [part]
  * @property {number} [epoch]
  * @property {string} [follows]

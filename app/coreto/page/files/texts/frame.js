@@ -16,7 +16,7 @@ const en = {
   of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
   epoch: (/** @type {number | string} */ number) => `epoch ${number}`,
   /** @type {Record<string, string>} */
-  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", external: "external", down: "down", cutOff: "cut off", paused: "paused", unknown: "not answering", unsure: "unknown", blank: "blank disk", "": "starting" },
+  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", external: "external", down: "down", cutOff: "cut off", paused: "paused", unknown: "not answering", unsure: "unknown", blank: "blank disk", unfit: "unfit", "": "starting" },
   since: (/** @type {string} */ time) => `since ${time}`,
   unknown: (/** @type {string} */ name, /** @type {string} */ time) => `${name}: not answering since ${time}`,
   machine: (/** @type {string} */ host) => `machine ${host}`,
@@ -77,7 +77,7 @@ const pt = {
   noKey: "Abra esta página com o endereço inteiro que o Coreto mostrou: a parte depois do # é a chave.",
   of: (count, all) => `${count} de ${all}`,
   epoch: (number) => `época ${number}`,
-  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", external: "externo", down: "fora do ar", cutOff: "isolado", paused: "pausado", unknown: "sem resposta", unsure: "desconhecido", blank: "disco vazio", "": "iniciando" },
+  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", external: "externo", down: "fora do ar", cutOff: "isolado", paused: "pausado", unknown: "sem resposta", unsure: "desconhecido", blank: "disco vazio", unfit: "inapto", "": "iniciando" },
   since: (time) => `desde ${time}`,
   unknown: (name, time) => `${name}: sem resposta desde ${time}`,
   machine: (host) => `máquina ${host}`,

@@ -9,10 +9,14 @@ from msgspec.structs import replace
 from coreto.core.health.assess import assess
 from coreto.journal.events import FitnessChanged, PreVoteEnded, RoleEnded
 from coreto.journal.file import read_journal
+from coreto.output.results import Facts
+from coreto.output.tables import fact_lines
+from coreto.page.timeline.measurement import measurement_of
 from coreto.prompt.cluster.health import health_of
 from coreto.prompt.cluster.notices import Notices
 from coreto.prompt.cluster.state import view_of
-from coreto.views.why import standing_handicaps, why_coordinator
+from coreto.prompt.cluster.tables import status_facts
+from coreto.views.why import standing_unfit_reports, why_coordinator
 from coreto.views.why_briefly import election_briefly, steps_briefly
 from tests.support.observations import observed
 
@@ -58,13 +62,53 @@ def test_notice_of_a_handover_gives_its_reason_once():
     assert notices.take_news() == ["s2 is the coordinator now, in epoch 5.s2.", f"s3 has a higher rank, but {REASON}"]
 
 
-def test_journal_of_version_6_explains_a_handover_by_its_measurement(tmp_path):
+def test_coordinator_with_lossy_links_does_not_make_its_followers_look_cut_off():
+    lossy = {"s3": {"cause": "links", "seconds": 0.3}}
+    view = ranked_view(handicaps=lossy, copies=[["s1", 0, 2.5], ["s2", 0, 0.0]])
+    assert view.state_of("s1") == "alive"
+
+
+def test_status_of_one_server_shows_a_sentence_and_keeps_its_json():
+    (fact,) = status_facts({"handicaps": SLOW_S3, "slow_writes": None})
+    assert fact.value == SLOW_S3
+    assert fact_lines(Facts("", (fact,)), 0)[0].endswith(f"s3: {REASON[:-1]}")
+
+
+def test_page_learns_which_server_is_unfit():
+    roles = measurement_of(ranked_view(coordinator="s2", handicaps=SLOW_S3).state, 0.0).roles
+    assert [roles[name].unfit_cause for name in ("s2", "s3")] == ["", "disk"]
+
+
+def test_wiped_voter_shows_its_progress_and_needs_no_command():
+    seen = observed(learners=["s1"], last=900)
+    copying = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=100))
+    health = health_of(view_of(assess(replace(seen, statuses={**seen.statuses, "s1": copying}))))
+    assert health.servers[0].behind == 800
+    assert health.problems == ("s1 came back without its data, and is copying the log (missing entries: 800)",)
+
+
+@pytest.fixture
+def journal(tmp_path):
+    """s3 turns slow, hands over to s2, recovers, and returns."""
     path = tmp_path / "journal.jsonl"
     packed = Path(__file__).parents[1] / "compatibility/files/journal-format-6.jsonl.xz"
     path.write_bytes(lzma.decompress(packed.read_bytes()))
-    header, events = read_journal(path)
-    cured_at = max(event.time for event in events if isinstance(event, FitnessChanged))
-    _sentence, chain = why_coordinator([event for event in events if event.time < cured_at])
+    return read_journal(path)
+
+
+def test_recovery_follows_the_handover_and_begins_the_return(journal):
+    _header, events = journal
+    recovery = [event for event in events if isinstance(event, FitnessChanged)][-1]
+    sentence, chain = why_coordinator([event for event in events if event.time <= recovery.time])
+    assert sentence.endswith("and what has changed since:")
+    assert election_briefly(chain)[-1] == (recovery, "since then: s3 has recovered")
+    assert why_coordinator(events)[1][0] == recovery
+
+
+def test_journal_of_version_6_explains_a_handover_by_its_measurement(journal):
+    header, events = journal
+    recovered_at = max(event.time for event in events if isinstance(event, FitnessChanged))
+    _sentence, chain = why_coordinator([event for event in events if event.time < recovered_at])
     steps = [text for _event, text in election_briefly(chain)]
     assert header.version == 6
     assert steps[:2] == [
@@ -74,10 +118,10 @@ def test_journal_of_version_6_explains_a_handover_by_its_measurement(tmp_path):
     assert steps[-1] == "s2 is the coordinator in epoch 2.s2"
 
 
-def test_handicap_ends_with_its_server():
+def test_unfit_report_ends_with_its_server():
     unfit = FitnessChanged(role="server", name="s3", handicap="proxy")
-    assert standing_handicaps([unfit]) == [unfit]
-    assert standing_handicaps([unfit, RoleEnded(role="cluster", name="s3", reason="killed")]) == []
+    assert standing_unfit_reports([unfit]) == [unfit]
+    assert standing_unfit_reports([unfit, RoleEnded(role="cluster", name="s3", reason="killed")]) == []
 
 
 def test_election_that_passes_over_a_higher_rank_does_not_deny_that_rank():
