@@ -1,0 +1,93 @@
+"""Under one or two faults, a handover makes the chat no worse and loses no publication (replication.md L7, L8)."""
+
+import pytest
+
+from coreto.core.server.proxy_outage import ProxyOutage
+from coreto.core.settings import Settings
+from coreto.simulator.best_coordinator import FAULT_KINDS, Fault, ObservedRun, check_choice
+from coreto.simulator.checkers import ViolationError
+from coreto.wire.services import TEACHER
+
+
+@pytest.mark.parametrize(
+    ("faults", "coordinator"),
+    [
+        ("broker s2, disk s3", "s1"),
+        ("links s3, kill s1", "s2"),
+        ("stalls s3, kill s1", "s2"),
+        ("loss s3, jitter s2", "s1"),
+        ("broker s3, proxy s2", "s1"),
+        ("disk s3, kill s1, proxy s2", "s3"),
+    ],
+)
+def test_role_ends_at_the_best_server(faults, coordinator):
+    assert check_choice(0, 3, [Fault(*words.split()) for words in faults.split(",")]) == coordinator
+
+
+@pytest.mark.nightly("every pair of faults")
+@pytest.mark.parametrize("first", [kind for kind in FAULT_KINDS if kind != "kill"])
+@pytest.mark.parametrize("second", FAULT_KINDS)
+@pytest.mark.parametrize("second_server", ["s1", "s2"])
+def test_pair_of_faults_leaves_a_good_coordinator(first, second, second_server):
+    assert check_choice(1, 3, [Fault(first, "s3"), Fault(second, second_server)])
+
+
+def test_check_notices_a_bad_coordinator():
+    with pytest.raises(ViolationError, match=r"L7.* with s3, but"):
+        check_choice(0, 3, [Fault("loss", "s3")], Settings(preempt=False))
+
+
+def test_check_notices_lost_publications(monkeypatch):
+    monkeypatch.setattr(ProxyOutage, "before_publishing", lambda _self, _now: None)
+    with pytest.raises(ViolationError, match="L8"):
+        check_choice(0, 3, [Fault("proxy", "s3")])
+
+
+@pytest.mark.parametrize(("ending", "coordinator"), [("handover", "s2"), ("crash", "s2"), ("repair", "s3")])
+def test_messages_written_without_the_proxy_arrive_once_and_in_order(ending, coordinator):
+    run = ObservedRun(0, 3)
+    run.write(1)
+    run.inject("proxy", "s3")
+    run.write(4)
+    if ending == "crash":
+        run.inject("kill", "s3")
+    elif ending == "repair":
+        run.cluster.without_proxy.clear()
+    run.write(6)
+    assert (run.coordinator, run.unpublished()) == (coordinator, [])
+    assert run.publications == sorted(set(run.publications), key=int)
+
+
+def test_messages_that_a_dead_connection_swallowed_unnoticed_are_published():
+    run = ObservedRun(0, 3)
+    run.write(2)
+    taps, run.cluster.proxy_taps = run.cluster.proxy_taps, []
+    run.write(5)
+    run.cluster.proxy_taps = taps
+    run.inject("proxy", "s3")
+    outage = run.cluster.servers["s3"].node.fitness_monitor.proxy_outage
+    outage.on_link(run.cluster.scheduler.now, is_up=False, unnoticed_seconds=6)
+    run.write(10)
+    assert (run.coordinator, run.unpublished()) == ("s2", [])
+
+
+def test_message_hidden_before_the_handover_stays_hidden():
+    run = ObservedRun(0, 3)
+    run.inject("proxy", "s3")
+    run.write(3)
+    *others, hidden = run.unpublished()
+    hide = {"action": "hide", "number": run.cluster.servers["s3"].node.log.last.index}
+    run.cluster.join("ana", run.client, TEACHER)
+    run.client.ask("moderate", hide)
+    run.wait(8)
+    assert run.publications[: len(others)] == others
+    assert hidden not in run.publications
+
+
+def test_restarted_proxy_gets_no_backlog():
+    run = ObservedRun(0, 3)
+    run.cluster.has_proxy = False
+    missed = run.write(5)
+    run.cluster.has_proxy = True
+    run.write(3)
+    assert len(run.unpublished()) == len(missed)
