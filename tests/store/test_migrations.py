@@ -5,6 +5,8 @@ from contextlib import closing
 
 import pytest
 
+from coreto.core.chat.tables import TABLES
+from coreto.store import server
 from coreto.store.database import StoreError, open_database
 from coreto.store.log import StoredLog
 from coreto.store.migrations import Migration, newest_format
@@ -74,15 +76,23 @@ def test_missing_migration_number_raises_an_assertion_error():
         newest_format(MIGRATIONS[1:])
 
 
+FIRST_TABLES = {
+    "topics",
+    "messages",
+    "conversations",
+    "starts",
+    "outcomes",
+    "sessions",
+    "session_outcomes",
+    "ids",
+    "id_order",
+}
+
+
 def make_old(folder):
     """Convert the file of a server to the first format."""
     with closing(sqlite3.connect(folder / FILE_NAME)) as connection:
-        connection.execute("DROP TABLE log_end")
-        connection.execute("DROP TABLE requests")
-        connection.execute("DROP TABLE places")
-        connection.execute("DROP TABLE channels")
-        of_names = ("owners", "former_owners", "earlier_owners", "name_requests", "pinned_topics")
-        for table in ("moderation", "channel_ids", "machines", "search", "postings", "checksums", *of_names):
+        for table in ("log_end", *TABLES.keys() - FIRST_TABLES):
             connection.execute(f"DROP TABLE {table}")
         connection.execute("UPDATE meta SET value = substr(value, 1, length(value) - 4)")
         connection.execute("PRAGMA user_version = 1")
@@ -129,3 +139,14 @@ def test_value_that_a_file_of_the_first_format_lacks_is_not_taken_for_damage(tmp
         assert connection.execute("DELETE FROM meta WHERE key = 'commit'").rowcount == 1
     with closing(ServerStore(tmp_path)) as store:
         assert store.begin_incarnation().commit == 0
+
+
+def test_column_of_a_later_format_does_not_break_the_earlier_migrations(tmp_path, monkeypatch):
+    bootstrapped_store(tmp_path).close()
+    make_old(tmp_path)
+    monkeypatch.setitem(TABLES, "machines", (("user",), ("address", "port")))
+    later = Migration(server.FORMAT + 1, "machines have a port", ("ALTER TABLE machines ADD COLUMN port",))
+    monkeypatch.setattr(server, "MIGRATIONS", (*server.MIGRATIONS, later))
+    with closing(ServerStore(tmp_path)) as store:
+        assert store.format() == later.number
+        assert store.tables.get("machines", ("ana",)) is None

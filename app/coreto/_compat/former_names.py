@@ -393,6 +393,7 @@ RENAMED = {
     "store.damage": {"Place": "Boundary"},
     "store.database": {"delete_database": "launcher.data.deletion:delete_database"},
     "store.server": {"Birth": "BootstrapRecord", "read_birth": "read_bootstrap_record"},
+    "store.tables": {"add_table_checksums": "store.table_migrations:add_table_checksums"},
     "teaching.lesson_file": {
         "Card": "teaching.lesson:Card",
         "Fact": "teaching.lesson:Fact",

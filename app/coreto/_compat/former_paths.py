@@ -530,6 +530,7 @@ WITH_FORMER_NAMES = {
     "store.damage",
     "store.database",
     "store.server",
+    "store.tables",
     "teaching.lesson_file",
     "teaching.lesson_roles",
     "teaching.manual",

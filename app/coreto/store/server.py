@@ -51,7 +51,7 @@ from coreto.store.database import (
     unusable,
 )
 from coreto.store.files import is_missing_or_empty
-from coreto.store.log import LOG_END, LOG_SCHEMA, StoredLog
+from coreto.store.log import LOG_SCHEMA, StoredLog
 from coreto.store.meta import META_SCHEMA, StoredMeta, add_checksums
 from coreto.store.migrations import Migration, newest_format
 from coreto.store.table_migrations import TABLE_MIGRATIONS
@@ -98,13 +98,25 @@ def _add_missing_values(connection: sqlite3.Connection) -> None:
     raw = meta.get("birth")
     if raw is None:
         return
-    initial_values = {**_INITIAL_VALUES, "rank": (msgspec.msgpack.decode(raw, type=BootstrapRecord).rank,)}
+    # Frozen, like every migration: `_INITIAL_VALUES` and `BootstrapRecord` may gain fields in a later format.
+    initial_values = {
+        "incarnation": (0,),
+        "promised": (0, ""),
+        "commit": (0,),
+        "published": (0,),
+        "checkpoint": (0, 0),
+        "rank": (msgspec.msgpack.decode(raw)["rank"],),
+    }
     for key in initial_values.keys() - meta.keys():
         meta.put(key, msgspec.msgpack.encode(initial_values[key]))
 
 
 MIGRATIONS = (
-    Migration(2, "all that a server rests on is guarded against damage", (LOG_END, add_checksums, _add_missing_values)),
+    Migration(
+        2,
+        "all that a server rests on is guarded against damage",
+        ("CREATE TABLE log_end (place INTEGER PRIMARY KEY, last, chain, checksum)", add_checksums, _add_missing_values),
+    ),
     *TABLE_MIGRATIONS,
 )
 FORMAT = newest_format(MIGRATIONS)

@@ -2,12 +2,50 @@
 
 They run only for a file of an older version. A new file gets all tables directly from `core.chat.tables`, which also
 describes their columns. The text of each migration says what its format has introduced.
+
+A released migration is frozen. It spells out the tables of its own format, and never reads today's list of tables,
+which may name some that a later migration creates.
 """
 
 from __future__ import annotations
 
+import sqlite3
+
+from coreto.core.chat.checksums import checksum_of
 from coreto.store.migrations import Migration
-from coreto.store.tables import add_table_checksums
+
+_KEY_LENGTHS_IN_FORMAT_11 = {
+    "topics": 2,
+    "places": 2,
+    "channels": 1,
+    "channel_ids": 1,
+    "machines": 1,
+    "owners": 1,
+    "former_owners": 1,
+    "earlier_owners": 2,
+    "name_requests": 2,
+    "pinned_topics": 1,
+    "moderation": 2,
+    "starts": 1,
+    "outcomes": 2,
+    "sessions": 1,
+    "session_outcomes": 2,
+    "ids": 2,
+    "id_order": 1,
+    "messages": 2,
+    "conversations": 3,
+    "requests": 3,
+}
+"""The tables that got a checksum in format 11, and how many of their leading columns form the key."""
+
+
+def add_table_checksums(connection: sqlite3.Connection) -> None:
+    """Compute and store the checksum of each table in a file of format 10."""
+    for table, key_length in _KEY_LENGTHS_IN_FORMAT_11.items():
+        rows = connection.execute(f"SELECT * FROM {table}")
+        if checksum := checksum_of(table, ((row[:key_length], row[key_length:]) for row in rows)):
+            connection.execute("INSERT INTO checksums VALUES (?, ?)", (table, checksum))
+
 
 TABLE_MIGRATIONS = (
     Migration(

@@ -15,8 +15,7 @@ from functools import cache
 from itertools import chain, groupby
 from operator import attrgetter
 
-from coreto.core.chat.checksums import checksum_of
-from coreto.core.chat.tables import CHECKED, LOCAL, TABLES
+from coreto.core.chat.tables import LOCAL, TABLES
 from coreto.core.effects import TableWrite
 from coreto.core.interfaces import Key, Value
 from coreto.store.request_id_filter import RequestIdFilter
@@ -30,15 +29,6 @@ ROWS_PER_STATEMENT = 50
 def table_schema() -> tuple[str, ...]:
     """Return the statements that create every derived table."""
     return tuple(_create_statement(name) for name in TABLES)
-
-
-def add_table_checksums(connection: sqlite3.Connection) -> None:
-    """Compute and store the checksum of each table. This is a step of the migration from format 10 to 11."""
-    for table in CHECKED:
-        keys, values = TABLES[table]
-        rows = connection.execute(f"SELECT {', '.join((*keys, *values))} FROM {table}")
-        if checksum := checksum_of(table, ((row[: len(keys)], row[len(keys) :]) for row in rows)):
-            connection.execute(_put_statement("checksums"), (table, checksum))
 
 
 def _create_statement(table: str, prefix: str = "") -> str:

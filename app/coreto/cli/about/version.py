@@ -25,23 +25,33 @@ def version_lines() -> list[str]:
 
 
 def formats() -> dict[str, int]:
-    """Return the newest format of each kind that this program reads. Servers of one cluster need the same `log`.
+    """Return the newest format of each kind that this program reads. Servers of one cluster need the same `log`."""
+    # Each number is defined beside the code that reads its format. Only `--version` should pay for these imports.
+    from coreto.journal import file as journal
+    from coreto.launcher.data import lab_state
+    from coreto.launcher.offline import backup
+    from coreto.page.teaching import progress
+    from coreto.store import reference, server
+    from coreto.store.migrations import newest_format
+    from coreto.teaching import lesson
+    from coreto.teaching.scenarios import model as scenario
+    from coreto.tools.check.classes import class_check, decisions
+    from coreto.tools.check.system import record
+    from coreto.wire.log import APPLY_VERSION
 
-    The numbers are repeated here because their modules would load most of Coreto. A test compares them.
-    """
     return {
-        "log": 10,
-        "server.db": 11,
-        "reference.db": 1,
-        "backup": 1,
-        "journal": 6,
-        "scenario": 1,
-        "lesson": 4,
-        "progress.json": 1,
-        "system.record": 3,
-        "lab.json": 2,
-        "decisions.toml": 2,
-        "class-results": 2,
+        "log": APPLY_VERSION,
+        server.FILE_NAME: server.FORMAT,
+        reference.FILE_NAME: newest_format(reference.MIGRATIONS),
+        "backup": backup.FORMAT,
+        "journal": journal.VERSION,
+        "scenario": scenario.FORMAT,
+        "lesson": lesson.FORMAT,
+        progress.FILE_NAME: progress.FORMAT,
+        "system.record": record.VERSION,
+        lab_state.LAB_FILE: lab_state.FORMAT,
+        "decisions.toml": decisions.FORMAT,
+        "class-results": class_check.SAVED_FORMAT,
     }
 
 
