@@ -95,8 +95,8 @@ def keep_the_earlier_messages(original, owners, _index, request):
 
 
 @instead("read positions never fall", Chat, "_store_read_position")
-def believe_the_last_mark(original, chat, index, command):
-    outcome = original(chat, index, command)
+def believe_the_last_mark(original, chat, index, entry, command):
+    outcome = original(chat, index, entry, command)
     if outcome.code == "ok":
         table, key, value = chat.tables.changes.pop()
         chat.tables.put(table, key, (command.read, *value[1:]))

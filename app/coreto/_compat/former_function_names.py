@@ -58,6 +58,7 @@ RENAMED_FUNCTIONS = {
         "_earlier_attempt": "core.chat.deduplication:_find_earlier_attempt",
         "_execute_old_once": "core.chat.legacy_ids:execute_once",
         "_execute_once": "core.chat.deduplication:_execute_once",
+        "_execute_other": "_execute",
         "_forget_expired_id": "core.chat.legacy_ids:_forget_expired_ids",
         "_forget_requests": "core.chat.deduplication:forget_expired_ids",
         "_in_session": "core.chat.legacy_ids:_execute_in_session",

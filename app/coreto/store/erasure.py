@@ -26,7 +26,7 @@ from coreto.core.chat.tables import Tables
 from coreto.core.effects import Persist
 from coreto.store.copies import Progress
 from coreto.store.server import ServerStore, inspected, opened
-from coreto.wire.log import ERASED, Batch, ChannelCommand, Command, Entry
+from coreto.wire.log import ERASED, Batch, Command, Entry, has_erasable_text
 from coreto.wire.names import comparable
 
 WRITE_BYTES = 2 * 1024 * 1024
@@ -37,13 +37,11 @@ Selects = Callable[[Command], bool]
 
 
 def has_text(entry: Entry) -> bool:
-    """Whether an entry has a message or a topic that is not erased."""
+    """Whether an entry has a user's text, such as a message or a topic, that is not erased yet."""
     command = entry.body
     if not isinstance(command, Command) or not command.text or command.text.startswith(ERASED):
         return False
-    if isinstance(command, ChannelCommand):
-        return command.change == "topic"
-    return command.kind in ("publish", "message")
+    return has_erasable_text(command)
 
 
 def written_by(user: str) -> Selects:

@@ -14,21 +14,18 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Sequence
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, cast
 
 import msgspec
+
+from coreto.wire.services import WRITE_DEFINITIONS, Decision
 
 APPLY_VERSION = 10
 """Version of the rules for applying entries, and of the messages between servers. Servers with different versions
 refuse each other."""
 
-CommandKind = Literal[
-    "open", "login", "channel", "publish", "message", "place", "change_channel", "moderate", "protect", "claim"
-]
-Decision = Literal[
-    "close", "open", "slow", "mute", "unmute", "hide", "mute_author", "code", "free", "free_all", "confirm", "admit"
-]
-"""What a teacher can do; see the table in `ModerateCommand`."""
+CommandKind: Any = cast(Any, Literal)[("open", *WRITE_DEFINITIONS)]
+"""The name of a write, or "open". Decoding an entry of any other kind fails."""
 
 
 class Epoch(NamedTuple):
@@ -194,6 +191,16 @@ class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
     number: int = 0
     hides_newcomers: bool = False
     """For `close`: whether new users stay out of the list of users until the next `open`."""
+
+
+def has_erasable_text(command: Command) -> bool:
+    """Whether a command's `text` is free text by its user, and not a name, an address or a hash."""
+    if command.kind == "open":
+        return False
+    erasable = WRITE_DEFINITIONS[command.kind].erasable
+    if erasable == "topic":
+        return isinstance(command, ChannelCommand) and command.change == "topic"
+    return erasable == "text"
 
 
 ERASED = "\0"

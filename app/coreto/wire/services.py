@@ -3,6 +3,9 @@
 `request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service. The
 docstring of each says what it asks for; `coreto schema` prints it. Fields that any request may have, such as `id` and
 `level`, are in `Incoming`, at the end of this file.
+
+`WRITE_DEFINITIONS` and `READ_DEFINITIONS` state how the rest of Coreto treats each chat request. To add one, follow "A
+replicated feature" in docs/extending.md.
 """
 
 from __future__ import annotations
@@ -16,12 +19,15 @@ from coreto.wire.limits import (
     HISTORY_ROWS_DEFAULT,
     LIST_ROWS_MAX,
 )
-from coreto.wire.log import Decision
 from coreto.wire.timestamps import TimestampKind
 
 Level = Literal["local", "session", "linear"]
 """How fresh a read must be: whatever the server has; at least up to the log index `min_index`, which the client has
 seen; or linearizable."""
+Decision = Literal[
+    "close", "open", "slow", "mute", "unmute", "hide", "mute_author", "code", "free", "free_all", "confirm", "admit"
+]
+"""What a teacher can do; see the table in `wire.log.ModerateCommand`."""
 
 
 class Request(msgspec.Struct, frozen=True):
@@ -281,27 +287,152 @@ AnyRequest = (
 )
 """Every request of the course protocol."""
 
-WRITES = frozenset(
-    {"login", "protect", "claim", "channel", "publish", "message", "place", "change_channel", "moderate"}
-)
-"""Services that write to the log."""
-MEMBERSHIP_CHANGES = frozenset({"promote", "remove"})
-"""Services that change the members of the cluster."""
-READS = frozenset({"users", "channels", "history", "search", "places"})
-"""Services that read data from the log."""
+
+class Write(msgspec.Struct, frozen=True, kw_only=True):
+    """The definition of a request that goes through the log. No field has a default, so that a new write cannot escape
+    moderation or erasure by oversight."""
+
+    user_field: str
+    """The field of the request that names the user who writes; empty if there is none."""
+    target_field: str
+    text_field: str
+    """The fields that become the `target` and the `text` of the `wire.log.Command`; empty if there is none."""
+    needs_name_code: bool
+    """Whether only the owner of a protected name can send this write as that user."""
+    moderation: Literal[
+        "mute_close_slow", "mute_close", "mute", "new_user", "unprotected_name", "exempt", "teacher_only"
+    ]
+    """Which of the teacher's decisions forbid the write: a mute, a closed class, slow mode. With "new_user" and
+    "unprotected_name", only a mute does, and only for such a name: a muted student must not get a second name."""
+    erasable: Literal["text", "topic", "nothing"]
+    """What `coreto erase` removes from the log. "topic": the text only if it is a channel's topic, not its new name."""
+    published: Literal["message", "channel_change", "no"]
+    """What subscribers receive. A "message" is also in the history and the search, so `Chat` must store it as one."""
+    changes_rights: bool
+    """Whether it changes who may write. Later writes wait until it is applied (`core.server.teacher_decisions`)."""
+
+
+class Read(msgspec.Struct, frozen=True, kw_only=True):
+    """The definition of a request that reads chat data."""
+
+    user_field: str
+    """The field that names the reader, who must exist and have the name's code. Empty if anybody may read."""
+
+
+WRITE_DEFINITIONS = {
+    "login": Write(
+        user_field="user",
+        target_field="",
+        text_field="",
+        needs_name_code=True,
+        moderation="new_user",
+        erasable="nothing",
+        published="no",
+        changes_rights=False,
+    ),
+    "protect": Write(
+        user_field="user",
+        target_field="",
+        text_field="",
+        needs_name_code=True,
+        moderation="unprotected_name",
+        erasable="nothing",
+        published="no",
+        changes_rights=True,
+    ),
+    "claim": Write(
+        user_field="user",
+        target_field="",
+        text_field="",
+        needs_name_code=False,
+        moderation="mute",
+        erasable="nothing",
+        published="no",
+        changes_rights=False,
+    ),
+    "channel": Write(
+        user_field="user",
+        target_field="channel",
+        text_field="",
+        needs_name_code=True,
+        moderation="mute_close_slow",
+        erasable="nothing",
+        published="no",
+        changes_rights=False,
+    ),
+    "publish": Write(
+        user_field="user",
+        target_field="channel",
+        text_field="message",
+        needs_name_code=True,
+        moderation="mute_close_slow",
+        erasable="text",
+        published="message",
+        changes_rights=False,
+    ),
+    "message": Write(
+        user_field="src",
+        target_field="dst",
+        text_field="message",
+        needs_name_code=True,
+        moderation="mute_close_slow",
+        erasable="text",
+        published="message",
+        changes_rights=False,
+    ),
+    "place": Write(
+        user_field="user",
+        target_field="place",
+        text_field="",
+        needs_name_code=True,
+        moderation="exempt",
+        erasable="nothing",
+        published="no",
+        changes_rights=False,
+    ),
+    "change_channel": Write(
+        user_field="user",
+        target_field="channel",
+        text_field="text",
+        needs_name_code=True,
+        moderation="mute_close",
+        erasable="topic",
+        published="channel_change",
+        changes_rights=False,
+    ),
+    "moderate": Write(
+        user_field="",
+        target_field="user",
+        text_field="",
+        needs_name_code=False,
+        moderation="teacher_only",
+        erasable="nothing",
+        published="no",
+        changes_rights=True,
+    ),
+}
+"""Every write, by its service. That name is also the `kind` of its command in the log."""
+
+READ_DEFINITIONS = {
+    "users": Read(user_field=""),
+    "channels": Read(user_field=""),
+    "history": Read(user_field="user"),
+    "search": Read(user_field="user"),
+    "places": Read(user_field="user"),
+}
+"""Every read, by its service."""
+
+WRITES = frozenset(WRITE_DEFINITIONS)
+READS = frozenset(READ_DEFINITIONS)
+MESSAGE_KINDS = frozenset(kind for kind, write in WRITE_DEFINITIONS.items() if write.published == "message")
+"""The writes that store a chat message."""
 USER_FIELDS = {
-    "login": "user",
-    "protect": "user",
-    "channel": "user",
-    "publish": "user",
-    "message": "src",
-    "place": "user",
-    "change_channel": "user",
-    "history": "user",
-    "search": "user",
-    "places": "user",
+    **{service: write.user_field for service, write in WRITE_DEFINITIONS.items() if write.needs_name_code},
+    **{service: read.user_field for service, read in READ_DEFINITIONS.items() if read.user_field},
 }
 """For each service that writes or reads as a user, the field with that user's name."""
+MEMBERSHIP_CHANGES = frozenset({"promote", "remove"})
+"""Services that change the members of the cluster."""
 
 
 class Shape(msgspec.Struct, frozen=True, array_like=True):

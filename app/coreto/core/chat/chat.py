@@ -7,7 +7,7 @@ A log that an earlier release wrote must still produce the same state and the sa
 in order. So the order of the writes to the tables must never change, and a new rule applies only to commands that have
 a new class or a new flag, such as `uses_ids`. "Version" below means `wire.log.APPLY_VERSION`.
 
-That is why the code tests both a command's `kind` and its class. `wire.log` defines the subclasses of `Command`:
+A command's `kind` selects its handler, and its class selects the rules. `wire.log` defines the subclasses:
 
     OldCommand       written by version 1, and applied by its rules
     SourcedCommand   adds `machine`, the address of the sender's computer
@@ -19,6 +19,8 @@ That is why the code tests both a command's `kind` and its class. `wire.log` def
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
 from zlib import crc32
 
 import msgspec
@@ -50,11 +52,13 @@ from coreto.wire.log import (
     SourcedCommand,
 )
 from coreto.wire.refusal import RefusalError
+from coreto.wire.services import USER_FIELDS, WRITES
 
 AppliedEntry = tuple[int, Entry, Outcome | None]
 """An applied entry: its index, the entry, and its outcome, if it has one."""
 
 _COMMANDS_WITH_MACHINE = (SourcedCommand, ChannelCommand)
+_COMMANDS_WITH_IDS = (ChannelCommand, PlaceCommand)
 _encoder = msgspec.msgpack.Encoder()
 
 
@@ -69,6 +73,21 @@ class Chat:
         self.digest = tables.digest
         """The state hash: a running hash of all changes since the first entry (invariant I12)."""
         self._deduplicator = Deduplicator(tables)
+        self._handlers: dict[str, Callable[[int, Entry, Any], Outcome]] = {
+            "publish": self._store_message,
+            "message": self._store_message,
+            "place": self._store_read_position,
+            "login": self._login,
+            "protect": self._protect_name,
+            "claim": self._claim_name,
+            "moderate": self._moderate,
+            "channel": self._create_channel,
+            "change_channel": self._change_channel,
+        }
+        """The method that applies each kind of command."""
+        # Fail at the start: once a write without a handler is committed, no server could get past its entry.
+        unmatched = WRITES.symmetric_difference(self._handlers)
+        assert not unmatched, f"each write needs a definition and a handler: {sorted(unmatched)}"
 
     def apply(self, index: int, entry: Entry) -> Outcome | None:
         """Apply the next entry and return its outcome. Return None if the entry is no command, or if `Deduplicator`
@@ -109,13 +128,14 @@ class Chat:
         return str(key)
 
     def _execute(self, index: int, entry: Entry, command: Command) -> Outcome:
-        if command.kind == "publish":  # by far the most frequent command
-            outcome = self._store_message(index, "channel", command)
-        else:
-            outcome = self._execute_other(index, entry, command)
+        # `uses_ids` marks a command that knows a channel by its id, the log index of its creation. The first such
+        # command moves the read positions that older ones stored under channel names (see `channels`).
+        if isinstance(command, _COMMANDS_WITH_IDS) and command.uses_ids:
+            begin_using_ids(self.tables)
+        outcome = self._handlers[command.kind](index, entry, command)
         # The rest records that this user has written: from which computer, and that claims to the name are now
-        # contested. A claim itself comes from somebody who lacks the name's code, so it does not count.
-        if outcome.code != "ok" or command.kind == "claim":
+        # contested. A write that needs no name code, such as a claim, may be anybody's, so it does not count.
+        if outcome.code != "ok" or command.kind not in USER_FIELDS:
             return outcome
         if isinstance(command, _COMMANDS_WITH_MACHINE) and command.machine:
             self._record_machine(command.user, command.machine, is_login=command.kind == "login")
@@ -123,37 +143,17 @@ class Chat:
             self.owners.claims.on_owner_wrote(command.user)
         return outcome
 
-    def _execute_other(self, index: int, entry: Entry, command: Command) -> Outcome:
-        # `uses_ids` marks a command that knows a channel by its id, the log index of its creation. The first such
-        # command moves the read positions that older ones stored under channel names (see `channels`).
-        if isinstance(command, ChannelCommand | PlaceCommand) and command.uses_ids:
-            begin_using_ids(self.tables)
-        if command.kind == "login":
-            return self._login(index, entry, command)
-        if isinstance(command, MarkedCommand) and command.kind == "protect":
-            return self._protect_name(index, entry, command)
-        if isinstance(command, ModerateCommand):
-            return self._moderate(index, entry, command)
-        if command.kind == "claim":
-            return self._claim_name(index, entry, command)
-        if isinstance(command, ChannelCommand) and command.change != "create":
-            return self._change_channel(index, command)
-        if command.kind == "channel":
-            return self._create_channel(index, entry, command)
-        if isinstance(command, PlaceCommand):
-            return self._store_read_position(index, command)
-        return self._store_message(index, "user", command)  # only the kind "message", a direct one, is left
-
     # Messages.
 
-    def _store_message(self, index: int, kind: str, command: Command) -> Outcome:
-        """Give a message the next number of its topic. `kind`: whether it goes to a `channel` or to a `user`.
+    def _store_message(self, index: int, _entry: Entry, command: Command) -> Outcome:
+        """Give a message the next number of its topic: its channel, or the user who receives it.
 
         This runs for every message, so it uses plain tuples instead of the helpers of `topics`.
         """
         tables = self.tables
         if tables.get("topics", ("user", command.user)) is None:
             return refused("sender_unknown", index)
+        kind = "user" if command.kind == "message" else "channel"
         topic_key = (kind, command.target)
         topic = tables.get("topics", topic_key)
         if topic is None:
@@ -168,7 +168,7 @@ class Chat:
             tables.put("conversations", (*pair, index), (seq,))
         return tuple.__new__(Outcome, ("ok", "", index, seq))  # twice as fast as `Outcome(...)`
 
-    def _store_read_position(self, index: int, command: PlaceCommand) -> Outcome:
+    def _store_read_position(self, index: int, _entry: Entry, command: PlaceCommand) -> Outcome:
         """Record that a user has joined, left or read a conversation. The read position never decreases."""
         if not user_exists(self.tables, command.user):
             return refused("sender_unknown", index)
@@ -280,7 +280,7 @@ class Chat:
             return "name_is_user"
         return ""
 
-    def _change_channel(self, index: int, command: ChannelCommand) -> Outcome:
+    def _change_channel(self, index: int, _entry: Entry, command: ChannelCommand) -> Outcome:
         """Change or delete a channel. The messages of a renamed channel stay under the key of its old name."""
         channel = command.target
         user = command.user

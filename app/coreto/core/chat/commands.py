@@ -10,32 +10,23 @@ To keep the log small, a message gets the simplest class that is enough:
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
+import msgspec
+
 from coreto.core.chat.channels import has_channel_row
 from coreto.core.chat.chat import Chat
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import (
     ChannelCommand,
     Command,
-    CommandKind,
     MarkedCommand,
     ModerateCommand,
     PlaceCommand,
     RequestKey,
     SourcedCommand,
 )
-from coreto.wire.services import (
-    TEACHER,
-    ChangeChannel,
-    Claim,
-    CreateChannel,
-    DirectText,
-    Incoming,
-    Login,
-    MarkPlace,
-    Moderate,
-    Protect,
-    PublishText,
-)
+from coreto.wire.services import MESSAGE_KINDS, TEACHER, WRITE_DEFINITIONS, ChangeChannel, Incoming, MarkPlace, Moderate
 
 
 def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: ReplicatedLog) -> Command:
@@ -44,76 +35,103 @@ def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: Replicated
     What depends on the present state is decided here, and stored in the command. For example, a message stays private
     even if its receiver's name is freed later.
     """
+    command = _plain_command(incoming, key)
+    extend = _EXTENDERS.get(command.kind)
+    return extend(command, incoming, chat, log) if extend else command
+
+
+def _plain_command(incoming: Incoming, key: RequestKey) -> Command:
+    """Copy the fields that the write's definition names. Raise `KeyError` if the request is not a write."""
+    write = WRITE_DEFINITIONS[incoming.service]
     request = incoming.request
-    request_id = incoming.id
-    by_teacher = incoming.source == TEACHER
-    machine = "" if by_teacher else incoming.source
-    # Hot path: for the most frequent write, `isinstance` is several times as fast as `match`.
-    if isinstance(request, PublishText):
-        user = request.user
-        if chat.owners.is_teacher(user):
-            return MarkedCommand(
-                "publish", key, request_id, user, request.channel, request.message, machine, by_teacher=True
-            )
-        return _plain_command("publish", key, request_id, user, request.channel, request.message, machine)
-    match request:
-        case DirectText(user, target, text):
-            is_teacher = chat.owners.is_teacher(user)
-            is_private = chat.owners.is_protected(target)
-            if is_teacher or is_private:
-                return MarkedCommand("message", key, request_id, user, target, text, machine, is_teacher, is_private)
-            return _plain_command("message", key, request_id, user, target, text, machine)
-        case Login(user):
-            return _plain_command("login", key, request_id, user, _login_target(user, chat), "", machine)
-        case Protect(user):
-            target = _login_target(user, chat)
-            return MarkedCommand("protect", key, request_id, user, target, incoming.code_hash, machine, by_teacher)
-        case Claim(user):
-            return SourcedCommand("claim", key, request_id, user, "", incoming.code_hash, machine)
-        case CreateChannel(channel, user):
-            return ChannelCommand("channel", key, request_id, user, channel, uses_ids=True, machine=machine)
-        case ChangeChannel():
-            return _channel_change_command(request, key, incoming, chat)
-        case MarkPlace(user, place, read, joined):
-            return PlaceCommand("place", key, request_id, user, place, read=read, joined=joined, uses_ids=True)
-        case Moderate():
-            return _moderate_command(request, key, incoming, log)
-        case _:
-            raise AssertionError(f"not a write: {request!r}")
+    user = getattr(request, write.user_field) if write.user_field else ""
+    target = getattr(request, write.target_field) if write.target_field else ""
+    text = getattr(request, write.text_field) if write.text_field else ""
+    if machine := _machine_of(incoming):
+        return SourcedCommand(incoming.service, key, incoming.id, user, target, text, machine)
+    return Command(incoming.service, key, incoming.id, user, target, text)
 
 
-def _channel_change_command(request: ChangeChannel, key: RequestKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
+def _machine_of(incoming: Incoming) -> str:
+    return "" if incoming.source == TEACHER else incoming.source
+
+
+def _extended(command: Command, subclass: type[Command], **fields: object) -> Command:
+    """Return a command as an instance of `subclass`, with these fields added or replaced."""
+    common_fields = {name: getattr(command, name) for name in Command.__struct_fields__}
+    common_fields.update(fields)
+    return subclass(**common_fields)
+
+
+def _message_command(command: Command, incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
+    by_teacher = chat.owners.is_teacher(command.user)
+    is_private = command.kind == "message" and chat.owners.is_protected(command.target)
+    if not by_teacher and not is_private:
+        return command
+    return _extended(
+        command, MarkedCommand, machine=_machine_of(incoming), by_teacher=by_teacher, is_private=is_private
+    )
+
+
+def _login_command(command: Command, _incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
+    return msgspec.structs.replace(command, target=_login_target(command.user, chat))
+
+
+def _protect_command(command: Command, incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
+    return _extended(
+        command,
+        MarkedCommand,
+        target=_login_target(command.user, chat),
+        text=incoming.code_hash,
+        machine=_machine_of(incoming),
+        by_teacher=incoming.source == TEACHER,
+    )
+
+
+def _claim_command(command: Command, incoming: Incoming, _chat: Chat, _log: ReplicatedLog) -> Command:
+    return _extended(command, SourcedCommand, text=incoming.code_hash, machine=_machine_of(incoming))
+
+
+def _new_channel_command(command: Command, incoming: Incoming, _chat: Chat, _log: ReplicatedLog) -> Command:
+    return _extended(command, ChannelCommand, uses_ids=True, machine=_machine_of(incoming))
+
+
+def _channel_change_command(command: Command, incoming: Incoming, chat: Chat, _log: ReplicatedLog) -> Command:
     """`keeps_creator` and `uses_ids` are true in every new command. They are false only in the entries of earlier
     releases, which are applied by the rules of their time."""
-    machine = "" if incoming.source == TEACHER else incoming.source
+    request = incoming.request
+    assert isinstance(request, ChangeChannel)
     by_teacher = incoming.source == TEACHER or chat.owners.is_teacher(request.user)
     # A topic that the teacher sets is pinned: only the teacher can replace it.
     pins = by_teacher and request.change == "topic" and request.text != ""
-    return ChannelCommand(
-        "change_channel",
-        key,
-        incoming.id,
-        user=request.user,
-        target=request.channel,
-        text=request.text,
+    return _extended(
+        command,
+        ChannelCommand,
         change=request.change,
         keeps_creator=True,
         uses_ids=True,
-        machine=machine,
+        machine=_machine_of(incoming),
         by_teacher=by_teacher,
         pins=pins,
     )
 
 
-def _moderate_command(request: Moderate, key: RequestKey, incoming: Incoming, log: ReplicatedLog) -> ModerateCommand:
-    target = request.user
+def _place_command(command: Command, incoming: Incoming, _chat: Chat, _log: ReplicatedLog) -> Command:
+    request = incoming.request
+    assert isinstance(request, MarkPlace)
+    return _extended(command, PlaceCommand, read=request.read, joined=request.joined, uses_ids=True)
+
+
+def _moderate_command(command: Command, incoming: Incoming, _chat: Chat, log: ReplicatedLog) -> Command:
+    request = incoming.request
+    assert isinstance(request, Moderate)
+    target = command.target
     text = incoming.code_hash if request.action == "code" else ""
     if request.action == "mute_author":
         target, text = _author_at(request.number, log)
-    return ModerateCommand(
-        "moderate",
-        key,
-        incoming.id,
+    return _extended(
+        command,
+        ModerateCommand,
         target=target,
         text=text,
         action=request.action,
@@ -134,15 +152,21 @@ def _login_target(user: str, chat: Chat) -> str:
 def _author_at(index: int, log: ReplicatedLog) -> tuple[str, str]:
     """Return the user and the computer of the message at a log index; empty strings if there is none."""
     command = log.entries_in_batch_of(index)[index].body if index <= log.last.index else None
-    if not isinstance(command, Command) or command.kind not in ("publish", "message"):
+    if not isinstance(command, Command) or command.kind not in MESSAGE_KINDS:
         return "", ""
     machine = command.machine if isinstance(command, SourcedCommand) else ""
     return command.user, machine
 
 
-def _plain_command(
-    kind: CommandKind, key: RequestKey, request_id: str, user: str, target: str, text: str, machine: str
-) -> Command:
-    if machine:
-        return SourcedCommand(kind, key, request_id, user, target, text, machine)
-    return Command(kind, key, request_id, user, target, text)
+_EXTENDERS: dict[str, Callable[[Command, Incoming, Chat, ReplicatedLog], Command]] = {
+    "publish": _message_command,
+    "message": _message_command,
+    "login": _login_command,
+    "protect": _protect_command,
+    "claim": _claim_command,
+    "channel": _new_channel_command,
+    "change_channel": _channel_change_command,
+    "place": _place_command,
+    "moderate": _moderate_command,
+}
+"""The writes whose command needs more than the user, the target and the text of the request."""

@@ -26,18 +26,7 @@ from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
 from coreto.wire.log import ERASED, ModerateCommand
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import (
-    EVERY_MACHINE,
-    TEACHER,
-    ChangeChannel,
-    Claim,
-    CreateChannel,
-    DirectText,
-    Incoming,
-    Login,
-    Protect,
-    PublishText,
-)
+from coreto.wire.services import EVERY_MACHINE, TEACHER, WRITE_DEFINITIONS, Incoming
 
 WRITERS_MAX = 4_096
 """Maximum names and computers whose last message slow mode remembers."""
@@ -227,28 +216,21 @@ class Moderation:
 
         In slow mode, a message that is allowed is also recorded, and begins its sender's pause.
         """
-        request = incoming.request
+        write = WRITE_DEFINITIONS[incoming.service]
         source = incoming.source
-        if source == TEACHER:
+        if source == TEACHER or write.moderation in ("exempt", "teacher_only"):
+            return
+        user = getattr(incoming.request, write.user_field) if write.user_field else ""
+        if write.moderation == "new_user" and user_exists(self._tables, user):
+            return
+        if write.moderation == "unprotected_name" and self._tables.get("owners", (user,)) is not None:
             return
         decisions = self._tables.resident("moderation")
-        # A muted student must not get another name: by a first login, by protecting a name, or by claiming one. These
-        # three requests are allowed in a closed class and in slow mode.
-        if isinstance(request, Login) and not user_exists(self._tables, request.user):
-            self._check_not_muted(decisions, request.user, source)
-        if isinstance(request, Protect) and self._tables.get("owners", (request.user,)) is None:
-            self._check_not_muted(decisions, request.user, source)
-        if isinstance(request, Claim):
-            self._check_not_muted(decisions, request.user, source)
-        if not isinstance(request, PublishText | DirectText | CreateChannel | ChangeChannel):
-            return
-        user = request.src if isinstance(request, DirectText) else request.user
-        if decisions:
-            if (_CLOSED, "") in decisions:
-                raise RefusalError("class_closed")
-            self._check_not_muted(decisions, user, source)
-            if (_SLOW, "") in decisions and not isinstance(request, ChangeChannel):
-                self._check_slow_mode(_number(decisions, _SLOW, ""), user, source, write_id, now)
+        if write.moderation in ("mute_close", "mute_close_slow") and (_CLOSED, "") in decisions:
+            raise RefusalError("class_closed")
+        self._check_not_muted(decisions, user, source)
+        if write.moderation == "mute_close_slow" and (_SLOW, "") in decisions:
+            self._check_slow_mode(_number(decisions, _SLOW, ""), user, source, write_id, now)
 
     def _check_not_muted(self, decisions: Mapping[Key, Value], user: str, source: str) -> None:
         """Refuse a write by a muted user, or by any other user of the same computer."""

@@ -14,7 +14,7 @@ the same when the channel is renamed.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -34,7 +34,7 @@ from coreto.wire.limits import ANSWER_BYTES_MAX, HISTORY_ROWS_MAX, LIST_BYTES_MA
 from coreto.wire.log import Command, Entry, ModerateCommand
 from coreto.wire.names import mentions
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import Channels, History, Incoming, OtherChannel, Places, Search, Users
+from coreto.wire.services import READ_DEFINITIONS, Channels, History, Incoming, OtherChannel, Places, Users
 
 READ_POSITIONS_MAX = 10_000
 """Maximum rows of the table `places` that are read for one user."""
@@ -58,6 +58,17 @@ class MessageLocation(NamedTuple):
     log_index: int
 
 
+class ReadContext(NamedTuple):
+    """What a server answers a read from."""
+
+    chat: Chat
+    log: ReplicatedLog
+    indexer: Indexer
+    catalogue: Catalogue
+    is_current: bool
+    """Whether the tables are known to have every committed write, as in a linearizable read."""
+
+
 def answer_read(
     incoming: Incoming, chat: Chat, log: ReplicatedLog, indexer: Indexer, catalogue: Catalogue
 ) -> dict[str, Any]:
@@ -66,24 +77,12 @@ def answer_read(
         chat.owners.check(incoming)
     except RefusalError as refusal:
         return error_data("refused", refusal.rule, catalogue, **refusal.fields)
-    request = incoming.request
-    if isinstance(request, Users | Channels):
-        return list_names(request, chat)
-    if isinstance(request, History) and request.channel:
-        # A "linear" (linearizable) read sees every committed write.
-        page = _channel_history(request, chat, log, catalogue, is_current=incoming.level == "linear")
-        # A page without `messages` is a refusal.
-        if request.others and "messages" in page:
-            page["others"] = _other_pages(request, page["messages"], chat, log, catalogue)
-        return page
-    assert isinstance(request, History | Places | Search)
-    if request.user and not user_exists(chat.tables, request.user):
-        return error_data("refused", "user_unknown", catalogue, name=request.user)
-    if isinstance(request, Search):
-        return search(request, chat, log, indexer)
-    if isinstance(request, Places):
-        return places(request, chat, log)
-    return history(request, chat, log, catalogue)
+    user_field = READ_DEFINITIONS[incoming.service].user_field
+    user = getattr(incoming.request, user_field) if user_field else ""
+    if user and not user_exists(chat.tables, user):
+        return error_data("refused", "user_unknown", catalogue, name=user)
+    context = ReadContext(chat, log, indexer, catalogue, is_current=incoming.level == "linear")
+    return READ_HANDLERS[incoming.service](incoming.request, context)
 
 
 # `users` and `channels`.
@@ -228,6 +227,17 @@ def decision_details(command: ModerateCommand, index: int, chat: Chat) -> dict[s
 
 
 # `history`.
+
+
+def _answer_history(request: History, context: ReadContext) -> dict[str, Any]:
+    chat, log, catalogue = context.chat, context.log, context.catalogue
+    if not request.channel:
+        return history(request, chat, log, catalogue)
+    page = _channel_history(request, chat, log, catalogue, is_current=context.is_current)
+    # A page without `messages` is a refusal.
+    if request.others and "messages" in page:
+        page["others"] = _other_pages(request, page["messages"], chat, log, catalogue)
+    return page
 
 
 def is_past_the_end(request: object, chat: Chat) -> bool:
@@ -511,3 +521,13 @@ def _active_users(reader: str, chat: Chat, log: ReplicatedLog) -> list[dict[str,
         if user != reader and topic is not None and _is_listed(user, topic.created, chat):
             active.append({"user": user, "timestamp": time})
     return active[:ACTIVE_MAX]
+
+
+READ_HANDLERS: dict[str, Callable[[Any, ReadContext], dict[str, Any]]] = {
+    "users": lambda request, context: list_names(request, context.chat),
+    "channels": lambda request, context: list_names(request, context.chat),
+    "history": _answer_history,
+    "search": lambda request, context: search(request, context.chat, context.log, context.indexer),
+    "places": lambda request, context: places(request, context.chat, context.log),
+}
+"""The function that answers each read."""

@@ -16,7 +16,7 @@ from coreto.texts import Catalogue
 from coreto.wire.log import Command, Entry, MarkedCommand
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import Refused
+from coreto.wire.services import MESSAGE_KINDS, Refused
 
 _ROW_BYTES = 120
 """Approximate bytes of a message in a reply, without its text."""
@@ -26,7 +26,7 @@ _RULES_ABOUT_SENDER = frozenset({"sender_unknown", "name_is_channel", "request_n
 
 def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> dict[str, Any]:
     """Return the reply to a command that was stored in the log."""
-    if outcome.code == "ok" and command.kind in ("publish", "message"):
+    if outcome.code == "ok" and command.kind in MESSAGE_KINDS:
         stored_id = message_id(command, outcome.position)
         receipt = {"status": "OK", "message": "", "index": outcome.position, "seq": outcome.seq, "id": stored_id}
         if isinstance(command, MarkedCommand):

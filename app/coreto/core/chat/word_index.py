@@ -37,6 +37,7 @@ from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.wire.log import ERASED, Command, Entry
 from coreto.wire.names import comparable
+from coreto.wire.services import MESSAGE_KINDS
 
 ENTRIES_MAX = 1 << 16
 """Maximum entries in a segment, because an offset is stored in two bytes."""
@@ -113,9 +114,9 @@ def full_bitmap(count: int) -> int:
 def searchable_text(entry: Entry) -> SearchableText | None:
     """Return None unless the entry has a message that is not erased. The message may have been refused or repeated."""
     command = entry.body
-    if not isinstance(command, Command) or command.kind not in ("publish", "message") or command.text[:1] == ERASED:
+    if not isinstance(command, Command) or command.kind not in MESSAGE_KINDS or command.text[:1] == ERASED:
         return None
-    head = command.user + ("\t" if command.kind == "publish" else "\t\t") + command.target
+    head = command.user + ("\t\t" if command.kind == "message" else "\t") + command.target
     return SearchableText(comparable(f"{command.user} {command.text}").encode(), head.encode())
 
 

@@ -13,8 +13,9 @@ from coreto.core.chat.chat import Chat
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import SharedLog
 from coreto.wire.log import POSITION_ZERO, Command
+from coreto.wire.services import WRITE_DEFINITIONS
 
-DECISION_KINDS = frozenset({"moderate", "protect"})
+DECISION_KINDS = frozenset(kind for kind, write in WRITE_DEFINITIONS.items() if write.changes_rights)
 """The services, and kinds of commands, that change which writes are allowed."""
 INSPECTED_MAX = 4096
 """Maximum unapplied entries that a new coordinator searches for decisions. If there are more, writes wait until all of

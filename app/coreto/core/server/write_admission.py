@@ -22,7 +22,7 @@ from coreto.core.server.pending_request import PendingRequest
 from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
 from coreto.wire.log import Command, RequestKey
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, DirectText, Moderate
+from coreto.wire.services import TEACHER, WRITE_DEFINITIONS, DirectText
 
 
 class WriteAdmission:
@@ -46,7 +46,7 @@ class WriteAdmission:
     def admit(self, request: PendingRequest, now: float) -> bool:
         """Return True if the write may be proposed, and False if it must wait. Raise `RefusalError` to refuse it."""
         incoming = request.incoming
-        if isinstance(incoming.request, Moderate):
+        if WRITE_DEFINITIONS[incoming.service].moderation == "teacher_only":
             if incoming.source != TEACHER:
                 raise RefusalError("teacher_only")
         elif not self._decisions.are_applied() or not self._check_rules(request, now):
