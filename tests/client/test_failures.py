@@ -272,13 +272,6 @@ def test_unknown_outcome_without_a_sentence_is_a_timeout(context, broker):
     assert caught.value.code == "unknown"
 
 
-def test_user_is_warned_of_more_ignored_names_than_the_servers_read(context, broker, caplog):
-    with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context, settings=PATIENT) as client:
-        executor.submit(client.places, "ana", ignored=[f"bot{number}" for number in range(101)])
-        broker.next()
-    assert caplog.messages == ["Only the first 100 names in `ignored` are ignored."]
-
-
 def test_address_that_only_zeromq_refuses_is_a_bad_argument():
     with Client("ipc://" + "long" * 100) as client, pytest.raises(ArgumentError, match="ipc://long"):
         client.users()

@@ -105,7 +105,8 @@ def test_result_of_each_command_is_one_line_of_json(command, inside):
     assert set(data) <= {"done", "title", "rows", "facts", "drawing", "messages", "message", "leave"}
 
 
-@pytest.mark.parametrize("name", sorted(OFFLINE - {"logout", "leave", "quit"}))  # those follow the messages before them
+# The first three follow the messages before them. /who asks the servers, and only falls back on what the prompt knows.
+@pytest.mark.parametrize("name", sorted(OFFLINE - {"logout", "leave", "quit", "who"}))
 def test_local_command_does_not_wait_for_the_cluster(name):
     assert lane_of(f"/{name}") == "here"
 

@@ -149,8 +149,6 @@ class NetworkChat(Client):
         for client in (self, self._poll_client, self.background, self._admin):
             client.is_command_line = is_command_line
             client.serves_chat = True  # the user is at a prompt or a browser tab, and is not writing a script
-            # `places` returns only the conversations that fit into one reply: a prompt or a tab subscribes to each.
-            client.lists_all_conversations = False
         self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
 
         # What shortens the waits after a failure.

@@ -51,7 +51,7 @@ from coreto.net.cancellation import CHECK_SECONDS, CancelToken
 from coreto.net.sockets import AddressError, Context
 from coreto.texts import N_, _
 from coreto.texts.flag_advice import usable_advice
-from coreto.wire.limits import HISTORY_ROWS_DEFAULT, IGNORED_MAX
+from coreto.wire.limits import HISTORY_ROWS_DEFAULT
 from coreto.wire.name_codes import NAME_CODE, new_code
 from coreto.wire.publication import HistoryPage, Publication
 from coreto.wire.services import USER_FIELDS, WRITES
@@ -397,12 +397,10 @@ class Client:
         """Return a user's conversations with their unread counts, and the other active users.
 
         If `after` is given, return only the conversations that were joined, left or read after this log index. Messages
-        from `ignored` users do not count as unread. The servers count at most 100 unread messages in each channel, and
-        in all direct chats together, and name the 50 users who were active last.
+        from `ignored` users do not count as unread. Every conversation with an unread message is listed. A count stops
+        at 100, and then has `is_lower_bound`. If there may be more active users, `active_partial` is true.
         """
         ignored = arguments.names(ignored)
-        if len(ignored) > IGNORED_MAX:
-            log_warning(_("Only the first {limit} names in `ignored` are ignored.", limit=IGNORED_MAX))
         query = {"user": user, "after": after, "ignored": ignored}
         return self._pager().places(query, with_omitted=self.lists_all_conversations)
 

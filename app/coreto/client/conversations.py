@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import msgspec
 
+from coreto.wire.limits import UNREAD_MAX
+
 
 class PlaceState(msgspec.Struct, frozen=True):
     """One conversation of a user: a channel or a direct chat."""
@@ -20,6 +22,13 @@ class PlaceState(msgspec.Struct, frozen=True):
     """Number of unread messages from other users; `UNREAD_MAX` stands for that many or more."""
     mentions: int
     """How many unread messages mention the user; every direct message counts."""
+    partial: bool = False
+    """Whether the server stopped counting early, among many messages by this user or by ignored users."""
+
+    @property
+    def is_lower_bound(self) -> bool:
+        """Whether there may be more unread messages, and more mentions, than were counted."""
+        return self.partial or self.unread >= UNREAD_MAX
 
 
 class ActiveUser(msgspec.Struct, frozen=True):
@@ -39,4 +48,6 @@ class PlacesState(msgspec.Struct, frozen=True):
     places: tuple[PlaceState, ...] = ()
     active: tuple[ActiveUser, ...] = ()
     partial: bool = False
-    """Whether a count may be too low, because the server stopped reading past the messages of ignored users."""
+    """Whether some conversation is `partial`, or may be missing."""
+    active_partial: bool = False
+    """Whether there may be more active users than `active` lists."""

@@ -90,25 +90,41 @@ class Pager:
     def places(self, query: Data, *, with_omitted: bool) -> PlacesState:
         """Return the conversations of a user.
 
-        A reply describes the first `PLACES_MAX` conversations, and lists only the names of the others as `omitted`.
-        `with_omitted`: ask for those too, by naming them in `only`.
+        `with_omitted`: also ask for those that the first reply only names (`omitted`), or has not looked for
+        (`peers_after`). Without it, the result is `partial` if there are any.
         """
         data = self._ask("places", query)
         state = self._parse_places(data)
-        omitted = data.get("omitted")
-        if not with_omitted or not isinstance(omitted, list):
-            return state
+        if not with_omitted:
+            has_more = bool(data.get("omitted") or data.get("peers_after"))
+            return msgspec.structs.replace(state, partial=state.partial or has_more)
+        # The first reply's rows beyond `PLACES_MAX` are direct chats that the user has never opened. They stay last.
         conversations = list(state.places[:PLACES_MAX])
-        for start in range(0, len(omitted), PLACES_MAX):
-            names = omitted[start : start + PLACES_MAX]
-            page = self._parse_places(self._ask("places", query | {"only": names, "min_index": state.index}))
+        is_partial = state.partial
+        for page in self._further_places(query | {"min_index": state.index}, data):
             conversations += page.places
-            if page.partial:
-                state = msgspec.structs.replace(state, partial=True)
-        # After those, the first reply may describe further direct chats that have unread messages. They stay last.
+            is_partial |= page.partial
         conversations += state.places[PLACES_MAX:]
         without_repeats = {conversation.place: conversation for conversation in conversations}
-        return msgspec.structs.replace(state, places=tuple(without_repeats.values()))
+        return msgspec.structs.replace(state, places=tuple(without_repeats.values()), partial=is_partial)
+
+    def _further_places(self, query: Data, data: Data) -> Iterator[PlacesState]:
+        """Yield the pages that follow the reply `data`."""
+        for _request in range(NAME_PAGES_MAX):
+            omitted = data.get("omitted")
+            names = omitted if isinstance(omitted, list) else []
+            for start in range(0, len(names), PLACES_MAX):
+                yield self._parse_places(self._ask("places", query | {"only": names[start : start + PLACES_MAX]}))
+            peers_after = data.get("peers_after")
+            if not peers_after:
+                return
+            data = self._ask("places", query | {"peers_after": peers_after})
+            page = self._parse_places(data)
+            if data.get("peers_after") == peers_after:  # a broker before 0.11.0 drops that field
+                yield msgspec.structs.replace(page, partial=True)
+                return
+            yield page
+        raise self._too_long_error()
 
     def _parse_places(self, data: Data) -> PlacesState:
         try:
@@ -146,15 +162,15 @@ class Pager:
         raise self._too_long_error()
 
     def _channels_with_all_details(self, query: Data) -> Data:
-        """Request a page of channels. A server leaves out the details that do not fit, and does not say so. So a page
-        that is full is requested again, with fewer channels."""
+        """Request a page of channels. A server leaves out the details that do not fit, and before 0.11.0 does not
+        say so. So a page that is full is requested again, with fewer channels."""
         limit = TOPICS_LIMIT
         while limit > 0:
             page = self._ask("channels", query | {"limit": limit})
             texts = [*_map_in(page, "topics").values(), *_map_in(page, "renamed").values()]
             size = sum(len(str(text).encode()) for text in texts)
             has_room_for_another_text = size + TEXT_BYTES <= LIST_BYTES_MAX
-            if has_room_for_another_text:
+            if has_room_for_another_text and not page.get("partial"):
                 return page
             limit //= 2
         raise self._too_long_error()

@@ -180,6 +180,9 @@ class ChatConnection(ConversationStore, Protocol):
     codes: Codes
     """The codes (passwords) of the protected names that this connection knows."""
 
+    def ask(self, service: str, **data: object) -> Mapping[str, Any]:
+        """Send any request, and return the data of the reply."""
+
     def protect(self, user: str, code: str = "") -> str:
         """Protect a name, so that only those who have its code can use it; return that code."""
 

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from coreto.client.conversations import PlacesState
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, new_cancel_token
 from coreto.faults.active import FaultsInForce
 from coreto.launcher.admin.control_client import ControlClient, JournalClient, RemoteJournalClient
@@ -85,6 +86,8 @@ class ChatSession:
         self.remote_journal: RemoteJournalClient | None = None
         """The journal of a cluster on another computer; None if its address is unknown."""
         self.user = ""
+        self.has_external_servers = False
+        """Whether a student's server answered the login. It may not survive a request that only Coreto knows."""
         self.own_names: set[str] = set()
         """The names with which somebody has logged in at this prompt."""
         self.open_conversation = ""
@@ -289,23 +292,47 @@ class ChatSession:
         finally:
             self.arrivals.entering = ""
 
-    def load_conversations(self) -> None:
-        """In a session of one command, read what a prompt learns after a login: the user's conversations with their
-        unread messages, and the active users."""
-        if not self.is_one_command or not self.user:
-            return
-        try:
-            state = self.chat.places(self.user)
-        except RefusedError as refusal:
-            if refusal.rule not in ("unknown_service", ""):  # older and external servers store no conversations
-                raise
-            return
+    def load_conversations(self) -> PlacesState | None:
+        """Fetch the unread counts, unless this prompt keeps them current itself, as it does for a person. Return what
+        was fetched."""
+        if self.read_sync.is_on or self.interactive or not self.user:
+            return None
+        state = self._fetch_places()
+        self.unread_counts.is_partial = state is None or state.partial
+        if state is None:
+            return None
         for conversation in state.places:
-            self.unread_counts.update(conversation, state.index)
+            # A script may follow a channel that its user has left. Then only the script has counted its messages.
+            if conversation.joined or conversation.place.startswith("@"):
+                self.unread_counts.update(conversation, state.index)
+        if self.is_one_command:
+            joined = tuple(conversation.place for conversation in state.places if conversation.joined)
+            self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+        return state
+
+    def load_active_users(self) -> bool:
+        """Ask the servers who is active; by itself, a prompt sees only the authors in its own conversations. Return
+        whether `active_users` is complete now."""
+        state = self._fetch_places()
+        if state is None:
+            return False
         for active in state.active:
             self.active_users.record_message(active.user, active.timestamp)
-        joined = tuple(conversation.place for conversation in state.places if conversation.joined)
-        self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
+        return not state.active_partial
+
+    def _fetch_places(self) -> PlacesState | None:
+        """Return None if nobody is logged in, or the servers cannot answer."""
+        if not self.user or self.has_external_servers:
+            return None
+        try:
+            return self.chat.places(self.user, ignored=self.ignored)
+        except GivenUpError:
+            raise
+        except ClientError as error:
+            is_unsupported = isinstance(error, RefusedError) and error.rule in ("unknown_service", "")
+            if self.is_one_command and not is_unsupported:  # any other session can still show what it has seen itself
+                raise
+            return None
 
     def rejoin(self, conversation: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
@@ -314,7 +341,7 @@ class ChatSession:
             self.chat.follow(conversation, after=seq)
         with self.known_names_lock:
             self.known_names = msgspec.structs.replace(
-                self.known_names, joined=_in_front(self.known_names.joined, [conversation])
+                self.known_names, joined=tuple(dict.fromkeys([*self.known_names.joined, conversation]))
             )
 
     def visible_topics(self) -> dict[str, str]:
@@ -525,7 +552,7 @@ class ChatSession:
             self.unread_counts.mark_read(self.open_conversation)
         with self.known_names_lock:
             self.known_names = msgspec.structs.replace(
-                self.known_names, joined=_in_front([conversation], self.known_names.joined)
+                self.known_names, joined=tuple(dict.fromkeys([conversation, *self.known_names.joined]))
             )
         self.open_conversation = conversation
 

@@ -41,14 +41,17 @@ SEARCH_PLACES_MAX = 1_000
 """Maximum conversations that a `search` request names."""
 
 PLACES_MAX = 50
-"""Maximum conversations in a reply to `places` (the list of a user's conversations), besides those with unread direct
-messages. Of further ones, the reply has only the names, in `omitted`."""
+"""Maximum conversations in a reply to `places` (the list of a user's conversations), besides direct chats that the
+user has never opened. Of further ones, the reply has only the names, in `omitted`."""
 
 UNREAD_MAX = 100
 """Maximum unread messages that `places` counts in each conversation."""
 
+ACTIVE_MAX = 1_000
+"""Maximum active users in a reply to `places`. If there are more, it has `active_partial`."""
+
 IGNORED_MAX = 100
-"""Maximum users whose messages `places` leaves out."""
+"""Maximum users that a browser ignores."""
 
 LIST_ROWS_MAX = 100_000
 """Maximum names in one `users` or `channels` reply."""

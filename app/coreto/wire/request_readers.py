@@ -17,10 +17,8 @@ from coreto.wire.limits import (
     HISTORY_OTHERS_MAX,
     HISTORY_ROWS_DEFAULT,
     HISTORY_ROWS_MAX,
-    IGNORED_MAX,
     LIST_ROWS_MAX,
     NAME_CHARACTERS,
-    PLACES_MAX,
     REQUEST_ID_CHARACTERS,
     SEARCH_PLACES_MAX,
 )
@@ -278,13 +276,20 @@ def _require_code(data: Data) -> None:
 
 
 def _read_places(data: Data) -> Places:
-    ignored = data.get("ignored")
-    first_ignored = ignored[:IGNORED_MAX] if isinstance(ignored, list) else []
-    names = tuple(name for name in first_ignored if isinstance(name, str) and len(name) <= NAME_CHARACTERS)
-    only = data.get("only")
-    first_only = only[:PLACES_MAX] if isinstance(only, list) else []
-    conversations = tuple(_conversation({"place": conversation}) for conversation in first_only)
-    return Places(_name(data, *_USER_KEYS), _natural_number(data, "after", 0) or 0, names, conversations)
+    """The size of a frame limits the two lists."""
+    ignored = _list_or_empty(data, "ignored")
+    return Places(
+        _name(data, *_USER_KEYS),
+        after=_natural_number(data, "after", 0) or 0,
+        ignored=tuple(name for name in ignored if isinstance(name, str) and len(name) <= NAME_CHARACTERS),
+        only=tuple(_conversation({"place": conversation}) for conversation in _list_or_empty(data, "only")),
+        peers_after=_optional_name(data, "peers_after"),
+    )
+
+
+def _list_or_empty(data: Data, key: str) -> list[object]:
+    value = data.get(key)
+    return value if isinstance(value, list) else []
 
 
 def _read_heartbeat(data: Data) -> Heartbeat:

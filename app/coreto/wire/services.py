@@ -158,6 +158,8 @@ class Places(Request, frozen=True, tag="places"):
     """Users whose messages are not counted."""
     only: tuple[str, ...] = ()
     """Return only these conversations. A client uses this for those that an earlier reply only named in `omitted`."""
+    peers_after: str = ""
+    """The `peers_after` of an earlier reply: return the unread direct chats with the users after this name."""
 
 
 class ChangeChannel(Request, frozen=True, tag="change_channel"):

@@ -175,9 +175,7 @@ def log_with_a_channel():
 
 
 def change(log, user, kind, text="", **fields):
-    return told(log.apply(ChannelCommand("change_channel", log.key(), "", user, "geral", text, change=kind, **fields)))[
-        1
-    ]
+    return told(log.apply(ChannelCommand("channel", log.key(), "", user, "geral", text, change=kind, **fields)))[1]
 
 
 def test_unknown_user_changes_no_channel():

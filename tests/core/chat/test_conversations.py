@@ -118,7 +118,7 @@ def test_flood_of_an_ignored_user_hides_no_unread_message_until_the_scan_ends(to
         says(town, str(number))
     assert counts(town, ignored=["bia"]) == {"geral": (1, 1)}
     assert "partial" not in town.tell("places", user="ana", ignored=["bia"])
-    monkeypatch.setattr("coreto.core.chat.reads.IGNORED_SCANNED_MAX", 2)
+    monkeypatch.setattr("coreto.core.chat.conversations.SKIPPED_MAX", 2)
     assert town.tell("places", user="ana", ignored=["bia"])["partial"] is True
 
 

@@ -399,3 +399,27 @@ def test_phone_cannot_moderate_and_a_message_that_is_sent_twice_is_stored_once(r
     with closing(HTTPConnection(urlsplit(phones).netloc, timeout=60)) as connection:
         connection.request("POST", "/chat/moderate", json.dumps({**asked, "action": "close"}), headers_of(phones))
         assert connection.getresponse().status == 403
+
+
+def test_long_lists_are_complete_or_say_that_they_are_not(browser):
+    students = [f"aluno{number:03}" for number in range(105)]
+    with taught_cluster() as (cluster, _phones), windows(browser) as window, Client(cluster.broker) as client:
+        client.login("prof")
+        for channel in ("sala", "geral"):
+            client.create_channel(channel)
+            client.mark_place("prof", channel, joined=True)
+        for student in students:
+            client.login(student)
+            client.message(student, "prof", "oi")
+            client.publish(student, "sala", "presente")
+        prof = window(cluster.address, PROJECTOR)
+        prof.page.click("[data-tab=chat]")
+        prof.enter("prof")
+        expect(prof.page.locator(".chat-unread")).to_have_text(["99+"] + ["1"] * len(students))
+        expect(prof.page.locator("[data-tab=chat] .num")).to_have_text("99+")
+        prof.tap("Start a direct chat")
+        expect(prof.page.locator(".chat-partial")).to_contain_text("Showing 100 of 105.")
+        prof.tap("Close")
+        prof.page.fill(".chat-composer textarea", "/search presente")
+        prof.tap("Send")
+        expect(prof.page.locator("dialog [role=status]")).to_contain_text("The newest 50 messages found.")

@@ -25,6 +25,7 @@ from zlib import crc32
 
 import msgspec
 
+from coreto.core.chat.activity import Activity
 from coreto.core.chat.channels import (
     ChannelRow,
     begin_using_ids,
@@ -36,7 +37,7 @@ from coreto.core.chat.channels import (
     unique_messages_key,
 )
 from coreto.core.chat.deduplication import FORGET_EVERY, Deduplicator
-from coreto.core.chat.moderation import machine_of, row_for_muted_author, rows_for_decision
+from coreto.core.chat.moderation import listed_until, machine_of, row_for_muted_author, rows_for_decision
 from coreto.core.chat.outcome import Outcome, refused, succeeded
 from coreto.core.chat.protected_names import Owners
 from coreto.core.chat.tables import Tables
@@ -68,6 +69,7 @@ class Chat:
     def __init__(self, tables: Tables) -> None:
         self.tables = tables
         self.owners = Owners(tables)
+        self.activity = Activity(tables.checkpoint)
         self.applied = tables.checkpoint
         """The index of the last entry that was applied."""
         self.digest = tables.digest
@@ -81,8 +83,8 @@ class Chat:
             "protect": self._protect_name,
             "claim": self._claim_name,
             "moderate": self._moderate,
-            "channel": self._create_channel,
-            "change_channel": self._change_channel,
+            "channel": self._apply_to_channel,
+            "change_channel": self._apply_to_channel,
         }
         """The method that applies each kind of command."""
         # Fail at the start: once a write without a handler is committed, no server could get past its entry.
@@ -102,6 +104,7 @@ class Chat:
         else:
             # This calls `_execute`, unless the command repeats an earlier one.
             outcome = self._deduplicator.apply(index, entry, body, self._execute)
+            self.activity.record(index, entry.time, body)
         if index % FORGET_EVERY == 0:
             self._deduplicator.forget_expired_ids(index)
         changes = self.tables.changes
@@ -126,6 +129,12 @@ class Chat:
             return topic
         _creator, _topic_or_new_name, key = row  # a `ChannelRow`; making one would slow down every message
         return str(key)
+
+    def is_listed(self, user: str, first_login: int) -> bool:
+        """Whether a user appears in lists. `first_login` is a log index. While the class is closed, users who first
+        logged in after the closing are left out."""
+        closed_at = listed_until(self.tables)
+        return not closed_at or first_login < closed_at or self.owners.is_teacher(user)
 
     def _execute(self, index: int, entry: Entry, command: Command) -> Outcome:
         # `uses_ids` marks a command that knows a channel by its id, the log index of its creation. The first such
@@ -260,6 +269,11 @@ class Chat:
 
     # Channels.
 
+    def _apply_to_channel(self, index: int, entry: Entry, command: Command) -> Outcome:
+        if isinstance(command, ChannelCommand) and command.change != "create":
+            return self._change_channel(index, command)
+        return self._create_channel(index, entry, command)
+
     def _create_channel(self, index: int, entry: Entry, command: Command) -> Outcome:
         channel = command.target
         if rule := self._name_conflict(channel):
@@ -280,7 +294,7 @@ class Chat:
             return "name_is_user"
         return ""
 
-    def _change_channel(self, index: int, _entry: Entry, command: ChannelCommand) -> Outcome:
+    def _change_channel(self, index: int, command: ChannelCommand) -> Outcome:
         """Change or delete a channel. The messages of a renamed channel stay under the key of its old name."""
         channel = command.target
         user = command.user

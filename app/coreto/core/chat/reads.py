@@ -3,9 +3,9 @@
 The tables say which messages exist, and at which log index. Their texts are read from the log.
 A text that a reader may not see is replaced with a note.
 
-`users` and `channels` list names, `history` returns a page of messages, and `places` lists a user's conversations with
-their unread counts. `search` has its own module. A channel's id is the log index of its creation (`created`), and stays
-the same when the channel is renamed.
+`users` and `channels` list names, and `history` returns a page of messages. `search` has its own module, and `places`
+is in `conversations`. A channel's id is the log index of its creation (`created`), and stays the same when the channel
+is renamed.
 
 "Topic" has two senses here. A `TopicRow`, in the table `topics`, is a channel or a user as the address of messages.
 `topic` and `topics` in a reply are the lines that describe channels.
@@ -13,49 +13,31 @@ the same when the channel is renamed.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, NamedTuple
 
 import msgspec
 
-from coreto.core.chat.channels import ChannelRow, ReadPosition, channel_row, identity_of, read_positions
+from coreto.core.chat.channels import ChannelRow, channel_row, identity_of
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, machine_of, withholding_rule
-from coreto.core.chat.replies import error_data, is_readable, message_bytes, message_row
+from coreto.core.chat.conversations import places
+from coreto.core.chat.moderation import is_muted, is_withheld, machine_of, withholding_rule
+from coreto.core.chat.replies import error_data, is_readable, message_bytes
 from coreto.core.chat.search import search
-from coreto.core.chat.topics import TopicRow, find_channel, find_user, user_exists
+from coreto.core.chat.stored_messages import MessageLocation, author_of, load_messages
+from coreto.core.chat.topics import TopicRow, find_channel, user_exists
 from coreto.core.chat.word_index import Indexer
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
-from coreto.wire.limits import ANSWER_BYTES_MAX, HISTORY_ROWS_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, PLACES_MAX, UNREAD_MAX
-from coreto.wire.log import Command, Entry, ModerateCommand
-from coreto.wire.names import mentions
+from coreto.wire.limits import ANSWER_BYTES_MAX, HISTORY_ROWS_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, PLACES_MAX
+from coreto.wire.log import Command, ModerateCommand
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import READ_DEFINITIONS, Channels, History, Incoming, OtherChannel, Places, Users
+from coreto.wire.services import READ_DEFINITIONS, Channels, History, Incoming, OtherChannel, Users
 
-READ_POSITIONS_MAX = 10_000
-"""Maximum rows of the table `places` that are read for one user."""
-IGNORED_SCANNED_MAX = 2_000
-"""Maximum messages of ignored users that one `places` request skips while it counts unread messages, in all
-conversations together."""
-ACTIVE_ENTRIES = 500
-"""Number of log entries in which `places` looks for active users."""
-ACTIVE_SECONDS = 600.0
-"""A user counts as active for this many seconds after their last action."""
-ACTIVE_MAX = 50
-"""Maximum active users in a reply."""
 AFFECTED_MAX = 50
-"""Maximum users that the reply to a mute names."""
-
-
-class MessageLocation(NamedTuple):
-    """The number of a stored message in its topic, and its index in the log."""
-
-    seq: int
-    log_index: int
+"""Maximum users that the reply to a mute names. `more_affected` counts the others."""
 
 
 class ReadContext(NamedTuple):
@@ -120,17 +102,10 @@ def _listed_names(kind: str, after: str, page_rows: int, chat: Chat) -> Iterator
     while rows := chat.tables.scan("topics", (kind,), after=(kind, after) if after else (), limit=page_rows):
         for (_kind, name), (_last_seq, created, _time) in rows:
             after = str(name)
-            if kind == "channel" or _is_listed(str(name), int(created), chat):
+            if kind == "channel" or chat.is_listed(str(name), int(created)):
                 yield str(name)
         if len(rows) < page_rows:
             return
-
-
-def _is_listed(user: str, first_login: int, chat: Chat) -> bool:
-    """Whether a user appears in lists. `first_login` is a log index. While the class is closed, users who first logged
-    in after the closing are left out."""
-    closed_at = listed_until(chat.tables)
-    return not closed_at or first_login < closed_at or chat.owners.is_teacher(user)
 
 
 def _count_fitting(texts: Iterable[str]) -> int:
@@ -145,11 +120,11 @@ def _count_fitting(texts: Iterable[str]) -> int:
     return count
 
 
-def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, Any]]:
+def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, Any]:
     """For the channels whose names sort after `after` and up to `last`, return their topics (the lines that describe
     them) and who set these. For former channels in that range, return the names that they got.
 
-    An empty `after` or `last` means no bound. Texts that do not fit into a reply are left out.
+    An empty `after` or `last` means no bound. Texts that do not fit into a reply are left out, and `partial` is set.
     """
     before: Key = (last + "\0",) if last else ()  # the bound is exclusive, and this is the first key after `last`
     rows = chat.tables.scan("channels", (), after=(after,) if after else (), before=before, limit=LIST_ROWS_MAX)
@@ -159,7 +134,8 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, An
         if row.renamed_to or (row.topic_or_new_name and _visible_topic(str(name), chat)):
             rows_with_text.append((str(name), row))
     fitting = _count_fitting(row.topic_or_new_name for _name, row in rows_with_text)
-    answer: dict[str, dict[str, Any]] = {}
+    is_partial = fitting < len(rows_with_text) or len(rows) == LIST_ROWS_MAX
+    answer: dict[str, Any] = {"partial": True} if is_partial else {}
     for name, row in rows_with_text[:fitting]:
         if row.renamed_to:
             answer.setdefault("renamed", {})[name] = row.renamed_to
@@ -207,6 +183,8 @@ def user_details(user: str, chat: Chat) -> dict[str, Any]:
     details: dict[str, Any] = {"machine": machine_of(chat.tables, user)}
     if channels:
         details["channels"] = channels[:PLACES_MAX]
+    if len(channels) > PLACES_MAX:
+        details["more_channels"] = len(channels) - PLACES_MAX
     return details
 
 
@@ -223,6 +201,8 @@ def decision_details(command: ModerateCommand, index: int, chat: Chat) -> dict[s
         rows = chat.tables.scan("machines", (), limit=LIST_ROWS_MAX)
         other_users = [name for (name,), (machine,) in rows if machine == details["machine"] and name != user]
         details["affected"] = other_users[:AFFECTED_MAX]
+        if len(other_users) > AFFECTED_MAX:
+            details["more_affected"] = len(other_users) - AFFECTED_MAX
     return details
 
 
@@ -338,7 +318,7 @@ def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalog
     locations = _locate_messages(request, chat)
     messages: list[dict[str, Any]] = []
     total_bytes = 0
-    for message in _load_messages(locations[: request.limit], log):
+    for message in load_messages(locations[: request.limit], log):
         _withhold_text(message, request.user, chat, catalogue)
         total_bytes += message_bytes(message)
         if total_bytes > ANSWER_BYTES_MAX and messages:
@@ -367,19 +347,10 @@ def _scan_page(request: History, chat: Chat, table: str, prefix: Key) -> list[tu
     return chat.tables.scan(table, prefix, after=after, before=before, limit=request.limit + 1, reverse=newest_first)
 
 
-def _load_messages(locations: Iterable[MessageLocation], log: ReplicatedLog) -> Iterator[dict[str, Any]]:
-    """Yield stored messages, including texts that nobody may see."""
-    entries: dict[int, Entry] = {}
-    for seq, index in locations:
-        if index not in entries:
-            entries = log.entries_in_batch_of(index)  # so each batch is decoded only once
-        yield message_row(seq, index, entries[index])
-
-
 def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: Catalogue) -> None:
     """Replace the text with a note if `reader` may not see it. The message itself stays in the page, because a client
     takes a gap in the `seq` numbers for a lost message."""
-    rule = withholding_rule(chat.tables, message["index"], _author(message), message["message"])
+    rule = withholding_rule(chat.tables, message["index"], author_of(message), message["message"])
     if not is_readable(message, reader, chat.owners):
         rule = "message_private"
         # Hide the id too. Otherwise the reader could send a guessed text with that id, and learn from the reply whether
@@ -388,139 +359,6 @@ def _withhold_text(message: dict[str, Any], reader: str, chat: Chat, catalogue: 
     if rule:
         message["message"] = catalogue.sentence(rule)
         message["rule"] = rule
-
-
-def _author(message: dict[str, Any]) -> str:
-    """Return who wrote a message: a direct one has that in `src`, and one in a channel in `user`."""
-    return str(message.get("src") or message["user"])
-
-
-# `places`.
-
-
-def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
-    """Return a user's conversations, most recently joined first, and the active users.
-
-    Each conversation includes the number of its unread messages. If `after` is set, return only the conversations that
-    changed after this log index. A reply has at most `PLACES_MAX` of the user's stored conversations, and names the
-    rest in `omitted`; the client asks for those with `only`. A request without `after` and `only` is an *overview*.
-    """
-    # 1. Choose the conversations. The row with the empty name says how far the user has read all of them.
-    rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
-    positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
-    all_read_until = positions.pop("", ReadPosition()).read
-    # `read`, `joined` and `changed` are log indexes; `joined` is 0 for a conversation that the user is not in.
-    by_recency = sorted(positions, key=lambda name: (positions[name].joined, positions[name].changed), reverse=True)
-    if request.only:
-        by_recency = [name for name in by_recency if name in request.only]
-    conversations = [name for name in by_recency[:PLACES_MAX] if positions[name].changed > request.after]
-    omitted = [name for name in by_recency[PLACES_MAX:] if positions[name].changed > request.after]
-
-    # 2. Sort the unread direct messages by sender. An overview also has the chats that the user has never opened.
-    finder = _UnreadFinder(request, chat, log)
-    unread_direct: dict[str, list[dict[str, Any]]] = {}
-    if not request.after or any(name.startswith("@") for name in conversations):
-        for message in finder.unread_in(request.user, all_read_until):
-            name = f"@{message['src']}"
-            if message["index"] > positions[name].read:
-                unread_direct.setdefault(name, []).append(message)
-    is_overview = not request.after and not request.only
-    if is_overview:
-        conversations += [name for name in unread_direct if name not in conversations]
-
-    # 3. Count the unread messages of each conversation.
-    summaries = []
-    for name in conversations:
-        is_joined = positions[name].joined > 0
-        read_until = max(all_read_until, positions[name].read)
-        if name.startswith("@"):
-            last_seq = 0
-            unread = unread_direct.get(name, [])
-        else:
-            last_seq = _existing_channel(name, chat).last_seq
-            unread = finder.unread_in(name, read_until) if is_joined else []
-        mention_count = sum(_is_addressed_to(message, request.user, chat) for message in unread)
-        counts = {"read": read_until, "seq": last_seq, "unread": len(unread), "mentions": mention_count}
-        summaries.append({"place": name, "joined": is_joined, **counts})
-    active = _active_users(request.user, chat, log) if is_overview else []
-    reply = {"status": "OK", "read": all_read_until, "places": summaries, "active": active}
-    if omitted:
-        reply["omitted"] = omitted
-    if finder.has_reached_limit:
-        reply["partial"] = True
-    return reply
-
-
-def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:
-    """Whether this is a direct message, or a visible one that mentions the user."""
-    if "src" in message:
-        return True
-    text = message["message"]
-    return mentions(text, user) and not is_withheld(chat.tables, message["index"], message["user"], text)
-
-
-class _UnreadFinder:
-    """Finds the unread messages for one `places` request.
-
-    It reads the newest `UNREAD_MAX` messages of a conversation. Messages of users whom the reader ignores are skipped
-    without counting towards that limit, so that a flood of them does not hide the others.
-    """
-
-    def __init__(self, request: Places, chat: Chat, log: ReplicatedLog) -> None:
-        self._reader = request.user
-        self._ignored = frozenset(request.ignored)
-        self._chat = chat
-        self._log = log
-        self._skips_left = IGNORED_SCANNED_MAX
-        self.has_reached_limit = False
-        """Whether a count may be too low, because of `IGNORED_SCANNED_MAX`."""
-
-    def unread_in(self, topic: str, read_until: int) -> list[dict[str, Any]]:
-        """Return the messages of other users after the log index `read_until`, the oldest first."""
-        unread = []
-        # When the skips are used up, an ignored message takes `room` like any other, but is still not returned.
-        room = UNREAD_MAX
-        for message in _load_messages(self._newest_first(topic, read_until), self._log):
-            author = _author(message)
-            if author in self._ignored and self._skips_left:
-                self._skips_left -= 1
-                continue
-            if author in self._ignored:
-                self.has_reached_limit = True
-            elif author != self._reader and is_readable(message, self._reader, self._chat.owners):
-                unread.append(message)
-            room -= 1
-            if not room:
-                break
-        return unread[::-1]
-
-    def _newest_first(self, topic: str, read_until: int) -> Iterator[MessageLocation]:
-        prefix = (self._chat.messages_key(topic),)
-        before: Key = ()
-        while rows := self._chat.tables.scan("messages", prefix, before=before, limit=UNREAD_MAX, reverse=True):
-            for (_key, seq), (index,) in rows:
-                if int(index) <= read_until:
-                    return
-                yield MessageLocation(int(seq), int(index))
-            before = (*prefix, seq)
-
-
-def _active_users(reader: str, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
-    """Return the other users who were active recently, latest first."""
-    first_index = max(1, chat.applied - ACTIVE_ENTRIES + 1)
-    entries = [entry for _index, entry in log.entries(first_index, chat.applied)]
-    last_active_at: dict[str, float] = {}
-    for entry in reversed(entries):
-        command = entry.body
-        is_recent = entry.time > entries[-1].time - ACTIVE_SECONDS
-        if is_recent and isinstance(command, Command) and command.kind != "claim":
-            last_active_at.setdefault(command.user, entry.time)
-    active = []
-    for user, time in last_active_at.items():
-        topic = find_user(chat.tables, user)
-        if user != reader and topic is not None and _is_listed(user, topic.created, chat):
-            active.append({"user": user, "timestamp": time})
-    return active[:ACTIVE_MAX]
 
 
 READ_HANDLERS: dict[str, Callable[[Any, ReadContext], dict[str, Any]]] = {

@@ -117,11 +117,16 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
     }
     # The topic with the user's own name carries the direct messages to that user.
     tab.follow(request.user, {**channels, request.user: last_direct_messages[-1].seq if last_direct_messages else 0})
-    conversations = [conversation for conversation in overview.places if conversation.joined or conversation.unread]
+    conversations = [
+        conversation
+        for conversation in overview.places
+        if conversation.joined or conversation.unread or conversation.partial
+    ]
     return {
         "index": overview.index,
         "places": conversations,
         "active": [active_user.user for active_user in overview.active],
+        "partial": overview.partial,
     }
 
 
@@ -205,7 +210,8 @@ class NamesRequest(ChatRequest):
 
 def list_names(tab: TabSession, _request: NamesRequest) -> JsonObject:
     client = tab.chat.background
-    return {"users": client.ask("users", limit=USERS_MAX)["users"], "renamed": client.renamed_channels()}
+    page = client.ask("users", limit=USERS_MAX)
+    return {"users": page["users"], "more": page.get("more", False), "renamed": client.renamed_channels()}
 
 
 class SearchRequest(ChatRequest):
@@ -218,8 +224,13 @@ class SearchRequest(ChatRequest):
 
 def search(tab: TabSession, request: SearchRequest) -> JsonObject:
     find = partial(tab.chat.background.search, request.user, request.text, places=request.places)
-    scan = scan_latest(lambda count: find(limit=count), SEARCH_RESULTS_MAX, request.ignored)
-    return {"messages": [message_data(row, request.user) for row in scan.visible], "partial": scan.has_reached_limit}
+    # One result more than is shown reveals whether there are older ones.
+    scan = scan_latest(lambda count: find(limit=count), SEARCH_RESULTS_MAX + 1, request.ignored)
+    return {
+        "messages": [message_data(row, request.user) for row in scan.visible[-SEARCH_RESULTS_MAX:]],
+        "more": len(scan.visible) > SEARCH_RESULTS_MAX,
+        "partial": scan.has_reached_limit,
+    }
 
 
 class ReadingsRequest(ChatRequest):
@@ -255,5 +266,5 @@ def moderate(tab: TabSession, request: ModerationRequest) -> JsonObject:
     if request.action == "code":
         return {"name_code": tab.chat.renew_code(request.whom)}
     reply = tab.chat.moderate(request.action, user=request.whom, number=request.amount)
-    known_keys = ("machine", "user", "name_muted", "affected", "admitted")
+    known_keys = ("machine", "user", "name_muted", "affected", "more_affected", "admitted")
     return {"machine": ""} | {key: reply[key] for key in known_keys if key in reply}

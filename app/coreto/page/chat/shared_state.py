@@ -129,12 +129,12 @@ class SharedState:
         log_position = status.get("cluster"), status.get("applied"), has_viewers
         if log_position != self._last_log_position:
             channel_page = self._chat.background.ask("channels", limit=CHANNELS_MAX)
-            # The list of users is needed only while the class is closed; the other fields come with any limit.
-            users = self._chat.background.ask("users", limit=USERS_MAX if rules["closed"] else 1)
-            self._visible_users = set(users["users"]) if rules["closed"] else None
+            users = self._chat.background.ask("users", limit=1)  # the lists of protected names come with any limit
+            self._visible_users = set(self._chat.background.users()) if rules["closed"] else None
             names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}
             topics = {key: channel_page.get(key, {}) for key in ("topics", "authors")}
-            self.state = state | names | topics | {"channels": channel_page["channels"], "here": self._online_users()}
+            channels = {"channels": channel_page["channels"], "more_channels": channel_page.get("more", False)}
+            self.state = state | names | topics | channels | {"here": self._online_users()}
             if has_viewers:
                 self._read_texts(channel_page["channels"])
             self._last_log_position = log_position

@@ -25,7 +25,7 @@ function draw() {
   isDue = true;
   queueMicrotask(() => {
     isDue = false;
-    const unread = talk.conversations.unread();
+    const unread = talk.conversations.unreadLabel();
     document.title = unread ? `(${unread}) Coreto` : "Coreto";
     document.documentElement.lang = language();
     render(html`<${Phone} />`, document.body);

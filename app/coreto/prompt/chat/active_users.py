@@ -5,10 +5,12 @@ from __future__ import annotations
 import threading
 import time
 
+from coreto.wire.limits import ACTIVE_MAX
+
 ACTIVE_SECONDS = 600.0
 """Users who wrote something in the last ten minutes count as active."""
-KEPT_MAX = 1_000
-"""Maximum users remembered."""
+KEPT_MAX = 2 * ACTIVE_MAX
+"""Maximum users remembered: more than the servers list."""
 
 
 class ActiveUsers:

@@ -12,16 +12,18 @@ from coreto.client.conversations import PlacesState
 from coreto.client.errors import ClientError, RefusedError
 from coreto.output.results import Done, Messages
 from coreto.prompt.chat.open_conversation import HOME, join
+from coreto.prompt.chat.partial_answers import count_label, list_label
 from coreto.prompt.chat.unread_counts import Unread
 from coreto.prompt.interfaces import SavedUser
 from coreto.prompt.names.protection import name_greeting
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
-from coreto.wire.limits import UNREAD_MAX
 from coreto.wire.names import comparable
 
 IMPORTED_MAX = 100
 """Maximum conversations imported from the file of an earlier version."""
+UNREAD_SHOWN_MAX = 10
+"""Maximum conversations named in a greeting; /unread lists all."""
 ACTIVE_SHOWN_MAX = 5
 """Maximum active users named in a greeting."""
 
@@ -63,8 +65,9 @@ def _is_blank(state: PlacesState) -> bool:
 def _restore(session: ChatSession, state: PlacesState) -> None:
     """Give the session the conversations and the active users that the servers have stored."""
     session.read_sync.begin(session.user, state)
+    session.unread_counts.is_partial = state.partial
     if state.partial:
-        session.notices.add(_("Some unread messages may not be counted: too many are from people you ignore."))
+        session.notices.add(_("Some unread messages may not be counted: there were too many messages to check."))
     for conversation in state.places:
         if conversation.joined:
             session.rejoin(conversation.place, conversation.seq)
@@ -122,7 +125,8 @@ def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
             )
         )
     if unread := session.unread_counts.unread():
-        sentences.append(_("While you were away: {places}.", places=", ".join(map(_unread_summary, unread))))
+        summaries = list_label(list(map(_unread_summary, unread[:UNREAD_SHOWN_MAX])), len(unread) - UNREAD_SHOWN_MAX)
+        sentences.append(_("While you were away: {places}.", places=summaries))
     if active_names := [name for name, _age in session.active_users.active() if name != user]:
         names = ", ".join(active_names[:ACTIVE_SHOWN_MAX]) + ("…" if len(active_names) > ACTIVE_SHOWN_MAX else "")
         sentences.append(_("Recently active: {users}.", users=names))
@@ -140,11 +144,11 @@ def _lookalike_users(session: ChatSession) -> list[str]:
 
 def _unread_summary(unread: Unread) -> str:
     """Return a conversation with the number of its unread messages, such as `geral 3 (mentions: 2)` or `@bia 1`."""
-    more_sign = "+" if unread.count >= UNREAD_MAX else ""
-    summary = f"{unread.place} {unread.count}{more_sign}"
+    summary = f"{unread.place} {unread.label}"
     if not unread.mentions or unread.place.startswith("@"):
         return summary
-    return _("{place} (mentions: {count})", place=summary, count=unread.mentions)
+    mentions = count_label(unread.mentions, is_lower_bound=unread.is_lower_bound)
+    return _("{place} (mentions: {count})", place=summary, count=mentions)
 
 
 def _join_or_go_home(session: ChatSession, conversation: str) -> Done | Messages:

@@ -7,11 +7,12 @@ Showing a message does not mark it as read.
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
 from coreto.client.conversations import PlaceState
+from coreto.prompt.chat.partial_answers import count_label
 
 
 class ReadState(msgspec.Struct):
@@ -28,6 +29,7 @@ class ReadState(msgspec.Struct):
     later, it is not counted again."""
     unread: int = 0
     mentions: int = 0
+    is_lower_bound: bool = False
 
 
 class Unread(msgspec.Struct, frozen=True):
@@ -36,6 +38,18 @@ class Unread(msgspec.Struct, frozen=True):
     place: str
     count: int
     mentions: int
+    is_lower_bound: bool = False
+    """Whether the servers stopped counting, so that both numbers may be too low."""
+
+    @property
+    def label(self) -> str:
+        return count_label(self.count, is_lower_bound=self.is_lower_bound)
+
+
+def total_label(conversations: Sequence[Unread]) -> str:
+    """Return the number of unread messages in all these conversations."""
+    is_lower_bound = any(unread.is_lower_bound for unread in conversations)
+    return count_label(sum(unread.count for unread in conversations), is_lower_bound=is_lower_bound)
 
 
 class UnreadCounts:
@@ -44,6 +58,8 @@ class UnreadCounts:
     def __init__(self) -> None:
         self._states: dict[str, ReadState] = {}
         self._lock = threading.Lock()
+        self.is_partial = False
+        """Whether conversations with unread messages may be missing."""
 
     def on_message(self, conversation: str, index: int, *, counts: bool, mention: bool) -> None:
         """Record a received message. `counts`: whether it counts as unread; the user's own messages do not."""
@@ -76,6 +92,7 @@ class UnreadCounts:
             count = state.unread
             state.unread = 0
             state.mentions = 0
+            state.is_lower_bound = False
             state.read = max(state.last_index, state.counted_up_to)
             return count
 
@@ -93,6 +110,7 @@ class UnreadCounts:
         """Remove the conversations of the previous user."""
         with self._lock:
             self._states = {}
+            self.is_partial = False
 
     def direct_chats(self) -> list[str]:
         """Return the direct chats that the user has written in, or has got messages in."""
@@ -103,9 +121,9 @@ class UnreadCounts:
         """Return the conversations with unread messages, beginning with those that have `mentions`."""
         with self._lock:
             unread = [
-                Unread(conversation, state.unread, state.mentions)
+                Unread(conversation, state.unread, state.mentions, state.is_lower_bound)
                 for conversation, state in self._states.items()
-                if state.unread
+                if state.unread or state.is_lower_bound
             ]
         return sorted(unread, key=lambda entry: not entry.mentions)
 
@@ -133,6 +151,7 @@ class UnreadCounts:
                 state.counted_up_to = index
                 state.unread = server_state.unread
                 state.mentions = server_state.mentions
+                state.is_lower_bound = server_state.is_lower_bound
             return True
 
     def unstored_positions(self, open_conversation: str) -> dict[str, int]:

@@ -17,6 +17,7 @@ from coreto.prompt.chat.after_login import resume_conversations
 from coreto.prompt.chat.history import as_chat_messages, chat_message_of, history_page
 from coreto.prompt.chat.ignoring import scan_latest
 from coreto.prompt.chat.open_conversation import join
+from coreto.prompt.chat.partial_answers import count_label, with_lower_bounds
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import PromptCommand, arguments_of, command
 from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
@@ -43,6 +44,7 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
     # A person who logs in under another name first leaves the conversations of the previous one.
     if session.opens_conversations and session.user not in ("", user):
         session.forget_user()
+    session.has_external_servers = not reply.get("index")
     # Receive the direct messages that follow number `seq`.
     session.set_user(user, after=reply.get("seq"))
     # For a person, restore the conversations, unless this login only repeats the current one.
@@ -71,11 +73,15 @@ def _users(session: ChatSession) -> Rows:
 
 @command("/who", N_("list who is active"), "/who", also="names online quem")
 def _who(session: ChatSession) -> Rows:
-    session.load_conversations()
+    is_complete = session.load_active_users()
     active = session.active_users.active()
     columns = Column("user", _("user")), Column("seconds", _("last active (s ago)"))
     rows = tuple((user, round(age)) for user, age in active)
-    return Rows(_("Active in the last ten minutes: {count}", count=len(rows)), columns, rows)
+    title = _("Active in the last ten minutes: {count}", count=count_label(len(rows), is_lower_bound=not is_complete))
+    if is_complete:
+        return Rows(title, columns, rows)
+    footer = _("More people may be active.") if session.user else _("Log in to see everybody who is active.")
+    return Rows(title, columns, rows, footer, facts={"partial": True})
 
 
 # Channels and direct chats.
@@ -92,7 +98,12 @@ def _channels(session: ChatSession) -> Rows:
     rows = tuple((name, name in joined, unread_by_name.get(name, 0)) for name in names)
     topics = session.visible_topics()
     footer = "   ".join(f"{name}: {topics[name]}" for name in names if name in topics)
-    return Rows(_("Channels: {count}", count=len(names)), columns, rows, footer)
+    table = Rows(_("Channels: {count}", count=len(names)), columns, rows, footer)
+    return with_lower_bounds(table, _partly_counted(session))
+
+
+def _partly_counted(session: ChatSession) -> set[str]:
+    return {unread.place for unread in session.unread_counts.unread() if unread.is_lower_bound}
 
 
 @command(
@@ -115,6 +126,7 @@ def _leave(session: ChatSession, place: str = "") -> Done:
 
 
 def _next_unread(session: ChatSession) -> str:
+    session.load_conversations()
     for unread in session.unread_counts.unread():
         if unread.place != session.open_conversation:
             return unread.place
@@ -247,8 +259,10 @@ def _sent_confirmation(topic: str, seq: int | None, *, direct: bool) -> str:
 )
 def _history(session: ChatSession, place: str = "", count: str = "") -> Done | Messages:
     place = place or session.require_conversation()
+    # Without a number, one message more than is shown reveals whether there are older ones.
+    limit = int(count or HISTORY_MESSAGES + 1)
     try:
-        scan = scan_latest(partial(history_page, session, place), int(count or HISTORY_MESSAGES), session.ignored)
+        scan = scan_latest(partial(history_page, session, place), limit, session.ignored)
     except RefusedError as error:
         if error.rule != "channel_unknown" or not session.user or place not in session.chat.users():
             raise
@@ -261,6 +275,11 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
         return Done(
             scan.explain(_("The messages in {place} are hidden, because you ignore their authors.", place=place))
         )
+    if not count and len(scan.visible) > HISTORY_MESSAGES:
+        title = _(
+            "The latest {count} messages in {place}. To see more, add a number:", count=HISTORY_MESSAGES, place=place
+        )
+        return Messages(title, as_chat_messages(session, place, scan.visible[-HISTORY_MESSAGES:]))
     return Messages(scan.explain(_history_title(place)), as_chat_messages(session, place, scan.visible))
 
 
@@ -313,7 +332,9 @@ def _unread(session: ChatSession) -> Rows:
     unread_conversations = session.unread_counts.unread()
     columns = Column("place", _("chat")), Column("unread", _("unread")), Column("mentions", _("for you"))
     rows = tuple((unread.place, unread.count, unread.mentions) for unread in unread_conversations)
-    return Rows(_("Chats with unread messages: {count}", count=len(rows)), columns, rows)
+    count = count_label(len(rows), is_lower_bound=session.unread_counts.is_partial)
+    table = Rows(_("Chats with unread messages: {count}", count=count), columns, rows)
+    return with_lower_bounds(table, _partly_counted(session))
 
 
 def _history_title(conversation: str) -> str:

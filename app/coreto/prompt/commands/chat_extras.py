@@ -12,6 +12,7 @@ from coreto.output.results import ChatMessage, Done, Messages, Sent
 from coreto.prompt.chat.history import all_pages, as_chat_messages
 from coreto.prompt.chat.incoming_messages import Topic, topic_sentence
 from coreto.prompt.chat.open_conversation import join
+from coreto.prompt.chat.unread_counts import total_label
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import command
 from coreto.prompt.names.protection import protect
@@ -144,9 +145,14 @@ def _open_channel(session: ChatSession) -> str:
 
 @command("/read [CHANNEL|@USER]", N_("mark as read"), "/read geral", also="lido lidas")
 def _read(session: ChatSession, place: str = "") -> Done:
-    conversations = [place] if place else [unread.place for unread in session.unread_counts.unread()]
-    count = sum(session.unread_counts.mark_read(name) for name in conversations)
-    return Done(_("Messages marked as read: {count}.", count=count))
+    fetched = session.load_conversations()
+    chosen = [unread for unread in session.unread_counts.unread() if place in ("", unread.place)]
+    if fetched is not None:  # a script has no background synchronization that would store the positions
+        for unread in chosen:
+            session.chat.mark_place(session.user, unread.place, read=fetched.index)
+    for name in [place] if place else [unread.place for unread in chosen]:
+        session.unread_counts.mark_read(name)
+    return Done(_("Messages marked as read: {count}.", count=total_label(chosen)))
 
 
 @command(

@@ -13,6 +13,7 @@ from typing import Any
 from coreto.client.bot import CHANNELS, bot_names
 from coreto.launcher.admin.requests import Bots
 from coreto.output.results import Done, Fact, Facts, Rows
+from coreto.prompt.chat.partial_answers import list_label
 from coreto.prompt.cluster.invitation import invite
 from coreto.prompt.commands.cluster import index_of, refuse_if_replaced
 from coreto.prompt.errors import UsageError, refused
@@ -209,7 +210,7 @@ def _mute_confirmation(session: ChatSession, user: str, reply: Mapping[str, Any]
     """Say who can no longer write. The servers may mute the name, the `machine` from which it was used, or both;
     `affected` lists the other users at that machine."""
     machine = reply.get("machine", "")
-    affected_users = ", ".join(reply.get("affected", ()))
+    affected_users = list_label(reply.get("affected", ()), reply.get("more_affected", 0))
     if reply.get("name_muted", True):
         confirmation = _name_muted_text(session, user, machine)
     else:
@@ -250,14 +251,15 @@ def _hide(session: ChatSession, target: str) -> Done:
     if target.startswith("@"):
         user = _user_name(target)
         mute_confirmation = _mute(session, user)
-        channels = session.chat.moderate("hide", user=user).get("channels")
+        reply = session.chat.moderate("hide", user=user)
+        channels = reply.get("channels")
         sentences = [_("Messages and topics from {user} are hidden.", user=user), mute_confirmation]
         if channels:
             sentences.append(
                 _(
                     "{user} created these channels, which you can /rename or /delete: {channels}.",
                     user=user,
-                    channels=", ".join(channels),
+                    channels=list_label(channels, reply.get("more_channels", 0)),
                 )
             )
         return Done(" ".join(sentences))

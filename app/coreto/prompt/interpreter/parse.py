@@ -39,7 +39,7 @@ Lane = Literal["chat", "cluster", "here", "leave"]
 """The queue of a command (see `execution_lanes`): `chat` needs a majority of the servers, `cluster` any server, `here`
 none; `leave` ends the prompt."""
 _QUEUES: dict[str, Lane] = {
-    **dict.fromkeys(("who", "unread", "read", "log"), "here"),
+    **dict.fromkeys(("unread", "read", "log"), "here"),
     "invite": "cluster",
     "bots": "cluster",
     "quit": "leave",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coreto.core.health.state import epoch_name
 from coreto.output.control_characters import visible, width
 from coreto.output.dates import write_offset
-from coreto.prompt.chat.unread_counts import Unread
+from coreto.prompt.chat.unread_counts import Unread, total_label
 from coreto.prompt.cluster.state import ClusterView, state_details
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
@@ -80,8 +80,7 @@ def _unread_summary(all_unread: list[Unread], open_conversation: str) -> str:
     labels = []
     for unread in unread_elsewhere[:CONVERSATIONS_MAX]:
         mention_sign = "!" if unread.mentions else ""
-        labels.append(f"{unread.place} {unread.count}{mention_sign}")
-    remaining_count = sum(unread.count for unread in unread_elsewhere[CONVERSATIONS_MAX:])
-    if remaining_count:
-        labels.append(f"+{remaining_count}")
+        labels.append(f"{unread.place} {unread.label}{mention_sign}")
+    if remaining := unread_elsewhere[CONVERSATIONS_MAX:]:
+        labels.append(f"+{total_label(remaining)}")
     return _("unread: {places}", places=", ".join(labels))

@@ -8,7 +8,7 @@ import { EVERYTHING, HOME } from "./talk.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
-const IGNORED_MAX = 100; // as the servers count
+const IGNORED_MAX = 100; // as many as a request may name
 const SAVED_MAX = 200_000; // messages in a saved file
 
 /** Open a conversation; a channel that does not exist is created. @param {Talk} talk @param {string} typed */
@@ -52,7 +52,8 @@ export const confirmRemoval = (talk, channel) =>
 export function toggleIgnored(talk, user) {
   const others = talk.ignored.filter((name) => name !== user);
   const isNew = others.length === talk.ignored.length && user !== talk.user;
-  remember(`ignored ${talk.user}`, (isNew ? [...others, user] : others).slice(-IGNORED_MAX).join("\n"));
+  if (isNew && others.length >= IGNORED_MAX) return talk.change({ notice: chatTexts().ignoreLimit(IGNORED_MAX) });
+  remember(`ignored ${talk.user}`, (isNew ? [...others, user] : others).join("\n"));
   talk.change({ notice: isNew ? chatTexts().nowIgnored(user) : "", sheet: isNew ? null : talk.sheet });
   talk.sync();
 }
@@ -65,10 +66,10 @@ export async function moderate(talk, action, about = {}) {
   return true;
 }
 
-/** @param {{ user: string, machine: string, name_muted?: boolean, affected?: string[] }} answer */
-function whoIsMuted({ user, machine, name_muted = true, affected = [] }) {
+/** @param {{ user: string, machine: string, name_muted?: boolean, affected?: string[], more_affected?: number }} answer */
+function whoIsMuted({ user, machine, name_muted = true, affected = [], more_affected = 0 }) {
   const muted = name_muted ? chatTexts().nowMuted(user, machine) : nameTexts().machineMuted(machine, user);
-  const others = affected.length ? [nameTexts().affected(affected.join(", "))] : [];
+  const others = affected.length ? [nameTexts().affected(affected.join(", ") + (more_affected ? chatTexts().andMore(more_affected) : ""))] : [];
   return [muted, ...others, chatTexts().exempt].join(" ");
 }
 
@@ -86,6 +87,7 @@ export async function save(talk) {
     [before, more, count] = [page.more ? cursorOf(page.messages[0]) : null, page.more, count + page.messages.length];
     talk.change({ notice: chatTexts().saved(count, more) });
   }
+  if (more) talk.change({ notice: chatTexts().savedLatest(count) });
   const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(new Blob(pages.flat())), download: `${place}.txt` });
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);

@@ -1,6 +1,7 @@
 // The chat: the conversations, and the open one. On a narrow screen, one of the two is shown at a time.
 
 import { personClass } from "../base/colours.js";
+import { countLabels } from "../base/counts.js";
 import { Icon } from "../base/icons.js";
 import { html, useMemo } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
@@ -15,11 +16,6 @@ import { Sheet } from "./sheet.js";
 import { isDirect } from "./stretch.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
-
-const COUNTED_MAX = 99; // the servers stop counting above this
-
-/** @param {number} count */
-const badge = (count) => (count > COUNTED_MAX ? `${COUNTED_MAX}+` : count);
 
 /** @param {{ talk: Talk }} props */
 const Notice = ({ talk }) => talk.notice && !talk.sheet && html`<p class="notice chat-notice row" role="alert"><span>${talk.notice}</span>
@@ -49,14 +45,15 @@ function topicAuthor({ place, lobby: { authors } }) {
 /** @param {Talk} talk @param {string} place */
 function entry(talk, place) {
   const words = chatTexts();
-  const { unread = 0, mentions = 0 } = talk.conversations.all.get(place) ?? {};
+  const { unread = 0, mentions = 0, partial = false } = talk.conversations.all.get(place) ?? {};
+  const labels = countLabels({ unread, mentions, partial });
   const hasFailed = talk.unsent.some((one) => one.place === place && one.state === "failed");
   const colour = isDirect(place) ? `tinted ${personClass(place.slice(1))}` : "";
   return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.open(place)}>
     <bdi class="chat-cut ${colour}">${titleOf(place)}</bdi><span class="end row">
     ${hasFailed && html`<span class="bad"><${Icon} name="bad" /><span class="unseen">${words.notSent}</span></span>`}
-    ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${badge(mentions)}</span>`}
-    ${unread > 0 && html`<span class="num chat-unread">${badge(unread)}</span><span class="unseen">${words.unreadWord}</span>`}</span></button></li>`;
+    ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${labels.mentions}</span>`}
+    ${(unread > 0 || partial) && html`<span class="num chat-unread">${labels.unread}</span><span class="unseen">${words.unreadWord}</span>`}</span></button></li>`;
 }
 
 /** @param {{ talk: Talk, tools: unknown }} props */
@@ -80,13 +77,13 @@ function Places({ talk, tools }) {
 function Heading({ talk, status }) {
   const words = chatTexts();
   const { place, lobby } = talk;
-  const elsewhere = talk.conversations.unread(place);
+  const elsewhere = talk.conversations.unreadLabel(place);
   const about = isDirect(place) ? privacyOf(talk) : topicOf(talk, place);
   /** @param {"people" | "menu"} kind */
   const show = (kind) => () => talk.change({ sheet: { kind }, notice: "" });
   return html`<div class="chat-heading">
     <div class="row">
-      <button class="chat-plain chat-back" aria-label=${words.back(elsewhere)} title=${words.back(elsewhere)} onClick=${() => talk.change({ showsList: true })}><${Icon} name="back" />${elsewhere > 0 && html`<span class="num">${badge(elsewhere)}</span>`}</button>
+      <button class="chat-plain chat-back" aria-label=${words.back(elsewhere)} title=${words.back(elsewhere)} onClick=${() => talk.change({ showsList: true })}><${Icon} name="back" />${elsewhere && html`<span class="num">${elsewhere}</span>`}</button>
       <h1 class="chat-cut"><bdi>${place ? titleOf(place) : words.loading}</bdi></h1>
       <span class="end row"><${Order} talk=${talk} /><button class="chat-plain chat-here" onClick=${show("people")}>${words.here(lobby.here.length)}</button>${status}
         <button class="chat-plain chat-menu" aria-label=${words.menu} disabled=${!place} onClick=${show("menu")}>☰</button></span>

@@ -1,5 +1,6 @@
 // Typed commands. Coreto reads the line; a chat command then does what the same touch does, and any other runs at the prompt.
 
+import { countLabels } from "../base/counts.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { changeChannel, confirmRemoval, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
@@ -68,8 +69,9 @@ const IN_BROWSER = {
   show: (talk, { what, state }) =>
     what in talk.options ? talk.change({ options: { ...talk.options, [what]: state !== "off" } }) : show(talk, { kind: "menu" }),
   unread: (talk) => {
-    const rows = [...talk.conversations.all.values()].filter((one) => one.unread).map((one) => [one.place, `${one.unread}`, `${one.mentions}`]);
-    show(talk, { kind: "table", table: { ...chatTexts().unreadTable, rows } });
+    const rows = [...talk.conversations.all.values()].filter((one) => one.unread || one.partial).map((one) => [one.place, countLabels(one).unread, countLabels(one).mentions]);
+    const footer = talk.conversations.isPartial ? chatTexts().partlyCounted : "";
+    show(talk, { kind: "table", table: { ...chatTexts().unreadTable, rows, footer } });
   },
 };
 

@@ -1,5 +1,6 @@
 // The user's conversations with their unread messages: what the servers counted, and what has arrived since.
 
+import { countLabel } from "../base/counts.js";
 import { isDirect } from "./stretch.js";
 
 /** @typedef {import("./types.js").Conversation} Conversation */
@@ -10,6 +11,8 @@ export class Conversations {
   all = new Map();
   /** Read positions that the servers do not have yet. @type {Map<string, number>} */
   unstored = new Map();
+  /** Whether the servers may have missed unread messages. */
+  isPartial = false;
   /** The log index up to which the servers have counted. */
   #counted = 0;
 
@@ -23,7 +26,7 @@ export class Conversations {
       if (read <= one.read) continue;
       // The servers counted from an older position, so their count is only right if nothing was read since.
       const unread = recent.filter((message) => message.place === one.place && message.index > read && message.index <= index);
-      Object.assign(one, { read, unread: unread.length, mentions: unread.filter(isForReader).length });
+      Object.assign(one, { read, unread: unread.length, mentions: unread.filter(isForReader).length, partial: false });
     }
     recent.forEach((message) => this.count(message));
   }
@@ -42,9 +45,9 @@ export class Conversations {
   /** Mark a conversation as read up to a log index; return whether that changed anything. @param {string} place @param {number} index */
   read(place, index) {
     const one = this.all.get(place);
-    if (!one || (index <= one.read && !one.unread)) return false;
+    if (!one || (index <= one.read && !one.unread && !one.partial)) return false;
     if (index > one.read) this.unstored.set(place, index);
-    Object.assign(one, { read: Math.max(index, one.read), unread: 0, mentions: 0 });
+    Object.assign(one, { read: Math.max(index, one.read), unread: 0, mentions: 0, partial: false });
     return true;
   }
 
@@ -59,6 +62,13 @@ export class Conversations {
   /** The unread messages in all conversations but one. @param {string} but */
   unread(but = "") {
     return [...this.all.values()].reduce((sum, one) => sum + (one.place === but ? 0 : one.unread), 0);
+  }
+
+  /** Like `unread`, as it is shown; empty if nothing is unread. @param {string} but */
+  unreadLabel(but = "") {
+    const count = this.unread(but);
+    const isLowerBound = [...this.all.values()].some((one) => one.place !== but && one.partial);
+    return count || isLowerBound ? countLabel(count, isLowerBound) : "";
   }
 }
 

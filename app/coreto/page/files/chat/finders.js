@@ -24,8 +24,15 @@ function useFilter(label, act) {
   const field = html`<form class="chat-ask" onSubmit=${submit}><label>${label}
     <input ...${AS_TYPED} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setText(target.value)} /></label></form>`;
   /** @param {string[]} names */
-  const narrow = (names) => names.filter((name) => folded(name).includes(folded(typed))).slice(0, LISTED_MAX);
+  const narrow = (names) => names.filter((name) => folded(name).includes(folded(typed)));
   return { field, typed, narrow };
+}
+
+/** Say that a list shows only some of its matches, or that the browser lacks some names. @param {string[]} matches */
+function partialNote(matches, lacksNames = false) {
+  const words = chatTexts();
+  if (lacksNames) return html`<p class="soft chat-partial">${words.notAllListed}</p>`;
+  return matches.length > LISTED_MAX && html`<p class="soft chat-partial">${words.firstListed(LISTED_MAX, matches.length)}</p>`;
 }
 
 /** @param {{ talk: Talk }} props */
@@ -33,24 +40,25 @@ export function Channels({ talk }) {
   const words = chatTexts();
   const { channels } = talk.lobby;
   const { field, typed, narrow } = useFilter(words.findChannel, (name) => join(talk, name));
-  return html`${field}
+  const matches = narrow(channels);
+  return html`${field}${partialNote(matches, talk.lobby.more_channels)}
     ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => join(talk, typed)}>${words.create(typed)}</button>`}
-    ${narrow(channels).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.open(name)}><bdi>${titleOf(name)}</bdi>
+    ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.open(name)}><bdi>${titleOf(name)}</bdi>
       <bdi class="soft chat-cut">${topicOf(talk, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
 }
 
 /** @param {{ talk: Talk }} props */
 export function People({ talk }) {
   const words = chatTexts();
-  const [users, setUsers] = useState(/** @type {string[]} */ ([]));
-  useEffect(() => void talk.attempt("names").then((answer) => setUsers(answer.users ?? [])), []);
+  const [{ users = [], more = false }, setNames] = useState(/** @type {{ users?: string[], more?: boolean }} */ ({}));
+  useEffect(() => void talk.attempt("names").then(setNames), []);
   const { here } = talk.lobby;
   const { field, narrow } = useFilter(words.findPerson, (name) => talk.open(`@${name}`));
   const all = narrow([...new Set([...here, ...talk.active, ...users])].filter((user) => user !== talk.user));
   /** @param {string} user */
   const presence = (user) => (here.includes(user) ? html`<span class="end ok">● ${words.isHere}</span>` : talk.active.includes(user) && html`<span class="end soft">${words.wasHere}</span>`);
-  return html`${field}${!all.length && html`<p class="soft">${words.nobody}</p>`}
-    ${all.map((user) => html`<div key=${user} class="row"><button class="chat-item" onClick=${() => talk.open(`@${user}`)}><${Name} user=${user} />${presence(user)}</button>
+  return html`${field}${partialNote(all, more)}${!all.length && html`<p class="soft">${words.nobody}</p>`}
+    ${all.slice(0, LISTED_MAX).map((user) => html`<div key=${user} class="row"><button class="chat-item" onClick=${() => talk.open(`@${user}`)}><${Name} user=${user} />${presence(user)}</button>
       ${talk.ignored.includes(user) && html`<button onClick=${() => toggleIgnored(talk, user)}>${words.unignore}</button>`}</div>`)}`;
 }
 
@@ -58,21 +66,24 @@ export function People({ talk }) {
 export function Search({ talk, text = "" }) {
   const words = chatTexts();
   const [found, setFound] = useState(/** @type {import("./types.js").Message[] | "searching" | null} */ (null));
+  const [hasOlder, setHasOlder] = useState(false);
   /** @param {string} wanted */
   const search = async (wanted) => {
     if (!wanted) return;
     setFound("searching");
     // This page may be on a projector: there, only a direct chat that is open is searched.
     const places = talk.right === "chat" ? [] : [...talk.lobby.channels, ...(isDirect(talk.place) ? [talk.place] : [])];
-    /** @type {{ messages?: import("./types.js").Message[], partial?: boolean }} */
-    const { messages, partial } = await talk.attempt("search", { text: wanted, places, ignored: talk.ignored });
+    /** @type {{ messages?: import("./types.js").Message[], partial?: boolean, more?: boolean }} */
+    const { messages, partial, more = false } = await talk.attempt("search", { text: wanted, places, ignored: talk.ignored });
     if (partial) talk.change({ notice: words.scanLimit });
+    else if (messages && places.length && talk.lobby.more_channels) talk.change({ notice: words.channelsSearched(talk.lobby.channels.length) });
+    setHasOlder(more);
     const mayShow = (/** @type {string} */ place) => talk.right === "chat" || !isDirect(place) || place === talk.place;
     setFound(messages?.filter((one) => mayShow(one.place)).reverse() ?? null);
   };
   useEffect(() => void search(text), [text]);
   return html`<${Ask} label=${words.searchFor} button=${words.search} first=${text} act=${search} />
-    <p class="soft" role="status">${found === "searching" ? words.loading : found && words.found(found.length)}</p>
+    <p class="soft" role="status">${found === "searching" ? words.loading : found && (hasOlder ? words.foundNewest : words.found)(found.length)}</p>
     ${Array.isArray(found) && found.map((one) => html`<button key=${one.index} class="chat-item chat-found" onClick=${() => talk.openAt(one)}>
       <span><${Name} user=${one.user} /> <bdi class="soft">${titleOf(one.place)} · ${dayName(one.time)} ${minuteOf(one.time)}</bdi></span><bdi>${one.text}</bdi></button>`)}`;
 }

@@ -1,6 +1,7 @@
 // The messages of the open conversation. Only a stretch of them is in the document; scrolling moves it.
 
 import { personClass } from "../base/colours.js";
+import { countLabel, countLabels } from "../base/counts.js";
 import { Icon } from "../base/icons.js";
 import { html, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
@@ -99,7 +100,7 @@ const withOwnText = ({ sent }, message) => (message.id === `${message.index}` ? 
 function rowView(talk, row, current) {
   if (row.kind === "message") return html`<${Stored} key=${row.key} talk=${talk} message=${withOwnText(talk, row.message)} isCurrent=${row.message.index === current} />`;
   if (row.kind === "unsent") return notShown(talk, row.unsent);
-  return html`<li key=${row.key} class="chat-rule ${row.kind}">${row.kind === "day" ? dayName(row.time) : chatTexts().unread(row.count)}</li>`;
+  return html`<li key=${row.key} class="chat-rule ${row.kind}">${row.kind === "day" ? dayName(row.time) : chatTexts().unread(countLabel(row.count, row.isLowerBound))}</li>`;
 }
 
 /** The first message that is in sight, and its distance from the top. @param {HTMLElement | null} list */
@@ -203,6 +204,6 @@ export function Messages({ talk }) {
       ${!rows.length && html`<p class="chat-empty soft">${stretch.isLoaded ? whyEmpty : words.loading}</p>`}
       <ol onKeyDown=${moveFocus} onfocusin=${onFocus}>${rows.map((row) => rowView(talk, row, current))}</ol>
     </div>
-    ${(!stretch.follows || pinOf(talk)?.isLast) && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.unread(waiting) : words.toEnd}</button>`}
+    ${(!stretch.follows || pinOf(talk)?.isLast) && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.unread(countLabels(talk.conversations.all.get(place)).unread) : words.toEnd}</button>`}
   </div>`;
 }

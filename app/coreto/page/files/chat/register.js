@@ -29,7 +29,7 @@ function View() {
   return html`<${Chat} talk=${talk} />`;
 }
 
-addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, badge: () => talk.conversations.unread(page.tab === "chat" ? talk.place : "") });
+addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, badge: () => talk.conversations.unreadLabel(page.tab === "chat" ? talk.place : "") });
 
 addListener((line) => {
   if (!page.isLive) return;

@@ -29,10 +29,11 @@ export function rowsOf({ messages, hasOlder, hasNewer }, unsent, { user, ignored
   }
   items.sort((one, other) => one.order - other.order || 0);
   const unread = byClock ? [] : shown.filter((one) => one.index > readUntil && one.user !== user);
+  const isLowerBound = hasNewer || (hasOlder && messages[0]?.index > readUntil); // further unread messages may not be loaded
   return items.flatMap(({ time, row }, place) => {
     /** @type {Row[]} */
     const lines = place && dayOf(items[place - 1].time) === dayOf(time) ? [] : [{ kind: "day", key: `day ${row.key}`, time }];
-    if (row.key === `${unread[0]?.index}`) lines.push({ kind: "unread", key: "unread", count: unread.length });
+    if (row.key === `${unread[0]?.index}`) lines.push({ kind: "unread", key: "unread", count: unread.length, isLowerBound });
     return [...lines, row];
   });
 }

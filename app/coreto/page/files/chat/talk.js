@@ -214,8 +214,9 @@ export class Talk {
     this.#timer = setTimeout(() => globalThis.document?.hidden || this.sync(), isDone ? SYNC_MS : AGAIN_MS);
   }
 
-  /** @param {{ index: number, places: import("./types.js").Conversation[], active: string[] }} listed */
-  async #takePlaces({ index, places, active }) {
+  /** @param {{ index: number, places: import("./types.js").Conversation[], active: string[], partial?: boolean }} listed */
+  async #takePlaces({ index, places, active, partial = false }) {
+    this.conversations.isPartial = partial;
     this.conversations.take(index, places, this.#recent.filter((one) => this.#isNews(one)));
     this.change({ active });
     const { all } = this.conversations;

@@ -49,6 +49,8 @@ export interface Conversation {
   /** The log index of the last message that was read. */
   read: number;
   unread: number;
+  /** Whether the servers stopped counting early. */
+  partial?: boolean;
   mentions: number;
 }
 
@@ -59,6 +61,7 @@ export interface Lobby {
   voters: string[];
   rules: { closed?: boolean; slow?: number; muted?: string[]; muted_authors?: string[] };
   channels: string[];
+  more_channels?: boolean;
   topics: Record<string, string>;
   here: string[];
   /** The protected names, and those of them that belong to the teacher. */
@@ -119,6 +122,6 @@ export interface Choice {
 
 export type Row =
   | { kind: "day"; key: string; time: number }
-  | { kind: "unread"; key: string; count: number }
+  | { kind: "unread"; key: string; count: number; isLowerBound: boolean }
   | { kind: "message"; key: string; message: Message }
   | { kind: "unsent"; key: string; unsent: Unsent };

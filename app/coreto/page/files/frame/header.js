@@ -24,9 +24,9 @@ function Tabs() {
   const openTab = currentTab();
   /** @param {import("./registry.js").Tab} tab */
   const button = (tab) => {
-    const badge = tab.badge?.() ?? 0;
+    const badge = tab.badge?.() ?? "";
     return html`<button data-tab=${tab.name} aria-current=${tab === openTab ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
-      onClick=${() => showTab(tab.name)}>${tab.label()}${badge > 0 && html`<span class="num">${badge}</span>`}</button>`;
+      onClick=${() => showTab(tab.name)}>${tab.label()}${badge && html`<span class="num">${badge}</span>`}</button>`;
   };
   return html`<nav aria-label=${frameTexts().tabs}>${offeredTabs().map(button)}</nav>`;
 }

@@ -17,7 +17,7 @@
  * @property {string} [key] the letter that opens it
  * @property {() => string} label
  * @property {() => boolean} [isOffered]
- * @property {() => number} [badge]
+ * @property {() => string} [badge]
  * @property {() => View} View
  * @property {() => Step[]} [steps] the steps that Space goes through; without any, Space plays and stops
  */
