@@ -103,6 +103,7 @@ def test_damaged_voter_at_a_new_address_is_repaired_when_the_majority_needs_it()
     stage.run(5.0)
     assert victim.disk.damaged == {}
     assert victim.node.replica.is_established or survivor.node.replica.is_established
+    assert victim.address in survivor.disk.meta["addresses"]
 
 
 @pytest.mark.nightly("CI replaces every disk in turn")

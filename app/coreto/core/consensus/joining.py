@@ -9,6 +9,7 @@ A voter that cannot find its cluster sends JOIN too, because it may have been re
 
 from __future__ import annotations
 
+from itertools import chain
 from math import inf
 from typing import Any
 
@@ -139,6 +140,14 @@ def connect_peer(outbox: Outbox, addresses: dict[str, str], replica: str, name: 
     """Connect to a peer whose address arrived in a message, and update its entry in `addresses` if it has one."""
     # The message may carry an outdated address. Storing it lets `PeerAddresses` notice that the reference's list has a
     # different one, and connect again.
-    if address and replica in addresses:
-        addresses[replica] = address
+    if replica in addresses:
+        store_address(outbox, addresses, replica, address)
     outbox.emit(Connect(replica, name, address))
+
+
+def store_address(outbox: Outbox, addresses: dict[str, str], replica: str, address: str) -> None:
+    """Change a peer's address in memory and on disk. A change in memory alone would never reach the disk, because the
+    address would no longer look new."""
+    if address and address != addresses.get(replica):
+        addresses[replica] = address
+        outbox.set_persistent("addresses", tuple(chain.from_iterable(addresses.items())))

@@ -7,11 +7,11 @@ it starts. The addresses of voters are stored on disk, so that servers find each
 
 from __future__ import annotations
 
-from itertools import chain
 from math import inf
 from typing import Any
 
 from coreto.core.consensus.context import Context, Environment
+from coreto.core.consensus.joining import store_address
 from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Connect
 from coreto.wire.log import Config, Voter
@@ -141,7 +141,5 @@ class PeerAddresses:
         """Connect to a voter, and store its address if that is new."""
         if voter.replica == self._me:
             return
-        if address and address != self._addresses.get(voter.replica):
-            self._addresses[voter.replica] = address
-            self._outbox.set_persistent("addresses", tuple(chain.from_iterable(self._addresses.items())))
+        store_address(self._outbox, self._addresses, voter.replica, address)
         self._outbox.emit(Connect(voter.replica, voter.name, address))
