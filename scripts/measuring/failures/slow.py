@@ -28,7 +28,6 @@ from scripts.measuring.peers import drive_etcd, drive_nats
 from scripts.measuring.peers.systems import etcd_cluster, nats_cluster
 from scripts.measuring.steps import a_village, wait_for_coordinator
 from tests.support.plain import PlainClient
-from tests.support.waiting import wait_until
 
 RUNNING_SECONDS = 0.03
 HEALTHY_SECONDS = 2.0
@@ -60,7 +59,6 @@ def etcd(folder: Path) -> Iterator[Cluster]:
 @contextmanager
 def nats(folder: Path) -> Iterator[Cluster]:
     with nats_cluster(folder, "always") as (ports, pids):
-        wait_until(lambda: drive_nats.create_stream(ports[0]), "the stream has a leader")
         with closing(drive_nats.Connection(ports[0])) as admin:
             leader = int(admin.ask("INFO")["cluster"]["leader"].removeprefix("n"))
         yield Cluster(pids[leader], lambda: drive_nats.publish_one(ports[leader - 1]))

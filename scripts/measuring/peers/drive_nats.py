@@ -22,6 +22,8 @@ from scripts.measuring.peers.closed_loop import Task, Times
 STREAM = "bench"
 REPLICAS = 3
 REPLY_SECONDS = 10.0
+CREATE_SECONDS = 1.0
+"""Until JetStream has a leader, a request to create a stream may get no reply."""
 RECEIVE_BYTES = 2**18
 
 _connection_numbers = itertools.count()
@@ -73,6 +75,7 @@ def create_stream(port: int) -> bool:
     """Return whether the stream exists and has a leader."""
     settings = {"name": STREAM, "subjects": [STREAM], "num_replicas": REPLICAS, "storage": "file"}
     with closing(Connection(port)) as connection:
+        connection.socket.settimeout(CREATE_SECONDS)
         try:
             return bool(connection.ask("CREATE", settings).get("cluster", {}).get("leader"))
         except TimeoutError:

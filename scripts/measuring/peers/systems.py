@@ -34,6 +34,9 @@ from tests.support.ports import accepts, free_port
 
 START_SECONDS = 30.0
 STOP_SECONDS = 10.0
+NATS_JOIN_SECONDS = 15.0
+"""Longer than an election in NATS, which takes up to 9 s."""
+NATS_STARTS_MAX = 5
 DRIVE_SECONDS = 120.0
 NODES = 3
 DIRECT, BROKER = "coordinator", "broker"
@@ -117,7 +120,23 @@ def _floor(module: str, *arguments: str) -> Callable[[Path], Iterator[Running]]:
 
 @contextmanager
 def nats_cluster(folder: Path, sync: str) -> Iterator[tuple[list[int], list[int]]]:
-    """Yield the ports and the process ids of NATS servers. `sync`: their setting `sync_interval`."""
+    """Yield the ports and the process ids of NATS servers that have the stream of `drive_nats`. `sync`: their setting
+    `sync_interval`.
+
+    NATS 2.10 sometimes elects its first leader without one of the servers, and then refuses every stream with three
+    copies. Waiting does not help, so such a cluster is replaced.
+    """
+    for start in range(NATS_STARTS_MAX):
+        with _nats_servers(folder / f"start-{start}", sync) as (ports, pids):
+            if _have_all_joined(ports[0]):
+                yield ports, pids
+                return
+    raise SystemExit(f"The NATS servers did not form a cluster in {NATS_STARTS_MAX} starts.")
+
+
+@contextmanager
+def _nats_servers(folder: Path, sync: str) -> Iterator[tuple[list[int], list[int]]]:
+    folder.mkdir()
     ports, inner = [free_port() for _ in range(NODES)], [free_port() for _ in range(NODES)]
     routes = ",".join(f"nats://127.0.0.1:{port}" for port in inner)
     shared = ["-a", "127.0.0.1", "--cluster_name", "bench", "-routes", routes]
@@ -128,14 +147,12 @@ def nats_cluster(folder: Path, sync: str) -> Iterator[tuple[list[int], list[int]
         own = ["-n", f"n{number}", "-p", str(port), "-c", str(settings)]
         commands.append(["nats-server", *shared, *own, "-cluster", f"nats://127.0.0.1:{inside}"])
     with _all_running(commands, folder, ports) as pids:
-        _wait_for_leader(folder)
         yield ports, pids
 
 
 def _nats(sync: str) -> Callable[[Path], Iterator[Running]]:
     def runs(folder: Path) -> Iterator[Running]:
         with nats_cluster(folder, sync) as (ports, pids):
-            _wait(lambda: drive_nats.create_stream(ports[0]), "the stream has a leader")
             yield Running(lambda job: _with_cost(partial(drive_nats.measure, ports, _task("", job)), job, pids), pids)
 
     return runs
@@ -375,13 +392,13 @@ def _all_running(commands: Sequence[Sequence[str]], folder: Path, ports: Sequenc
         yield [process.pid for process in started]
 
 
-def _wait_for_leader(folder: Path) -> None:
-    """Wait until JetStream has elected its leader: it refuses streams before that."""
-
-    def elected() -> bool:
-        return any("JetStream cluster new metadata leader" in log.read_text("utf-8") for log in folder.glob("*.log"))
-
-    _wait(elected, "JetStream has a leader")
+def _have_all_joined(port: int) -> bool:
+    deadline = time.monotonic() + NATS_JOIN_SECONDS
+    while not drive_nats.create_stream(port):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.05)
+    return True
 
 
 def _wait(condition: Callable[[], bool], what: str) -> None:
