@@ -14,7 +14,7 @@ from nats.js.errors import APIError
 from coreto.core.consensus.stream import Bookmark
 from coreto.net.sockets import make_context, receive_all
 from coreto.roles import nats_api
-from coreto.roles.nats_offline import NoStreamError, RetryLimits, Stream
+from coreto.roles.nats_offline import RUNNING, NoStreamError, RetryLimits, Stream
 from coreto.roles.nats_problems import ProblemReport
 from coreto.roles.nats_stream import StreamLink, StreamMessage
 from tests.support.fake_nats import URLS, nats
@@ -95,6 +95,23 @@ def test_refusal_to_create_the_stream_is_explained(nats):
     nats.has_stream = False
     nats.failures["add_stream"] = [APIError(err_code=10027, description="too many streams")]
     assert problem_of(offline().describe, [], may_create=True) == ("stream_refused", {"reason": "too many streams"})
+
+
+@pytest.mark.parametrize(
+    ("detail", "code"),
+    [("", "stream_peers"), (", peer offline", "stream_peers"), (", insufficient storage", "stream_refused")],
+)
+def test_missing_servers_are_not_mistaken_for_a_limit(nats, detail, code):
+    nats.has_stream = False
+    nats.failures["add_stream"] = [APIError(err_code=10005, description=f"no suitable peers for placement{detail}")]
+    assert problem_of(offline().describe, [], may_create=True)[0] == code
+
+
+def test_start_waits_for_a_late_server(nats):
+    nats.has_stream = False
+    nats.failures["add_stream"] = [APIError(err_code=10005, description="no suitable peers for placement")]
+    Stream(URLS, "c1", RUNNING._replace(otherwise=0.0), lambda: None).describe([], may_create=True)
+    assert nats.has_stream
 
 
 def test_stream_must_fit_at_least_one_server(nats):

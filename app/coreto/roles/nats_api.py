@@ -59,7 +59,9 @@ ONLY_ONE_SERVER = 10074
 """The error code of NATS for a replicated stream without a cluster."""
 SIZE_REQUIRED = 10113
 """The error code of NATS for a stream without a size, in an account that demands one."""
-OUT_OF_SPACE_ERRORS = frozenset({10002, 10005, 10023, 10047, 10122})
+NO_SUITABLE_PEERS = 10005
+"""The error code of NATS for too few servers that could hold a copy: they are either missing or full."""
+OUT_OF_SPACE_ERRORS = frozenset({10002, NO_SUITABLE_PEERS, 10023, 10047, 10122})
 """Error codes of NATS for a size that the account, or every server, lacks."""
 TRANSIENT_ERRORS = frozenset({10008, 10071, 10164})
 """Error codes of NATS after which an append is simply repeated: no leader yet, or a newer message in the stream."""
@@ -198,10 +200,18 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
                 size = _UNLIMITED_SIZE  # NATS 2.15 counts every copy against the account, so one may be larger
             elif error.err_code == SIZE_REQUIRED and size == _UNLIMITED_SIZE:
                 size = SIZE_MAX
-            elif error.err_code in OUT_OF_SPACE_ERRORS and size > SIZE_MIN:
+            elif error.err_code in OUT_OF_SPACE_ERRORS and not _lacks_servers(error) and size > SIZE_MIN:
                 size //= 2
             else:
                 raise
+
+
+def _lacks_servers(error: BaseException) -> bool:
+    """Whether NATS cannot place a stream because servers are missing. Only the description tells this from a lack of
+    space, as in "no suitable peers for placement, insufficient storage"."""
+    if not isinstance(error, APIError) or error.err_code != NO_SUITABLE_PEERS:
+        return False
+    return "insufficient storage" not in (error.description or "")
 
 
 async def fetch(stream: JetStreamContext, name: str, after: int, count: int, *, direct: bool = True) -> list[bytes]:
@@ -302,6 +312,8 @@ def explain_failed_request(name: str, error: BaseException, errors: LatestError)
     """Explain why a request failed although there is a connection."""
     if "permissions violation" in str(errors.latest).lower():  # NATS drops the request, and says so separately
         return explain_refusal(errors.latest)
+    if _lacks_servers(error):
+        return Sentence("stream_peers", {"reason": reason_of(error)})
     is_refusal = isinstance(error, APIError) and error.err_code is not None and error.err_code not in TRANSIENT_ERRORS
     if is_refusal or isinstance(error, nats.errors.MaxPayloadError):
         return explain_refusal(error)

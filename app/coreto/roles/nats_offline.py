@@ -44,8 +44,8 @@ class RetryLimits(NamedTuple):
     """The limit for any other problem."""
 
 
-RUNNING = RetryLimits(seconds={"stream_silent": 30.0, "stream_login": 0.0}, otherwise=3.0)
-"""For NATS servers that run already. They may be electing a leader."""
+RUNNING = RetryLimits(seconds={"stream_silent": 30.0, "stream_peers": 30.0, "stream_login": 0.0}, otherwise=3.0)
+"""For NATS servers that run already. They may be electing a leader, or waiting for one of them to start."""
 STARTING = RetryLimits(
     seconds={"stream_missing": 10.0, "stream_older": 10.0, "stream_gap": 5.0, "stream_differs": 0.0}, otherwise=80.0
 )

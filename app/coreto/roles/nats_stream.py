@@ -193,7 +193,7 @@ class StreamLink:
                 await connection.publish(self._name, body, reply_subject, headers)
             except NATS_ERRORS as error:
                 reason = api.explain_failed_request(self._name, error, self._errors)
-                if reason.code == "stream_refused":
+                if reason.code in ("stream_refused", "stream_peers"):
                     is_too_long = isinstance(error, MaxPayloadError)
                     self._problems.on_refused(reason, size=len(body) if is_too_long else 0)
 

@@ -102,6 +102,10 @@ SENTENCES = {
     "stream_refused": N_(
         "NATS refuses to store the log ({reason}): raise the limits or the permissions of its account and stream."
     ),
+    "stream_peers": N_(
+        "NATS has too few servers to create the stream ({reason}): check that at least three are running, with "
+        "JetStream enabled. If they are, restart them."
+    ),
     "stream_silent": N_(
         "NATS does not answer for the stream {stream} ({reason}): check that JetStream is enabled, and that most of "
         "the NATS servers are running."
