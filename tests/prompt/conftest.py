@@ -143,6 +143,9 @@ class FakeChat:
             mark.joined = self.count if joined else 0
         return {"status": "sucesso", "index": self.count}
 
+    def first_places(self, user):
+        return self.places(user)
+
     def places(self, user, *, after=0, ignored=()):
         self._ask()
         marks = {"": Mark(), **self.marks.get(user, {})}

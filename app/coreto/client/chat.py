@@ -30,6 +30,7 @@ from coreto.client.clocks import read_clocks, set_clock_of
 from coreto.client.cluster_checker import CheckResult, ClusterChecker
 from coreto.client.cluster_state import SURVEY_MS, TIMESTAMP_KEY, SurveyedServer, survey
 from coreto.client.connections import NO_ROUTING_ID
+from coreto.client.conversations import PlacesState
 from coreto.client.direct_requests import Answer
 from coreto.client.directory import Directory
 from coreto.client.errors import RefusedError, UnreachableError, new_cancel_token
@@ -284,6 +285,10 @@ class NetworkChat(Client):
     def _selected_servers(self, name_or_rank: str) -> list[ListedServer]:
         servers = self._live_servers()
         return [find(servers, name_or_rank)] if name_or_rank else servers
+
+    def first_places(self, user: str) -> PlacesState:
+        """Like `places`, in a single request: all active users, but perhaps not all conversations."""
+        return self._pager().places({"user": user}, with_omitted=False)
 
     def taken_names(self) -> set[str]:
         """Return the names of all users and channels. May be called from any thread, also while a message waits."""

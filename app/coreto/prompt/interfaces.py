@@ -183,6 +183,9 @@ class ChatConnection(ConversationStore, Protocol):
     def ask(self, service: str, **data: object) -> Mapping[str, Any]:
         """Send any request, and return the data of the reply."""
 
+    def first_places(self, user: str) -> PlacesState:
+        """Like `places`, in a single request: all active users, but perhaps not all conversations."""
+
     def protect(self, user: str, code: str = "") -> str:
         """Protect a name, so that only those who have its code can use it; return that code."""
 

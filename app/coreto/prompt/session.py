@@ -297,7 +297,7 @@ class ChatSession:
         was fetched."""
         if self.read_sync.is_on or self.interactive or not self.user:
             return None
-        state = self._fetch_places()
+        state = self._fetch_places(partial(self.chat.places, ignored=self.ignored))
         self.unread_counts.is_partial = state is None or state.partial
         if state is None:
             return None
@@ -313,19 +313,19 @@ class ChatSession:
     def load_active_users(self) -> bool:
         """Ask the servers who is active; by itself, a prompt sees only the authors in its own conversations. Return
         whether `active_users` is complete now."""
-        state = self._fetch_places()
+        state = self._fetch_places(self.chat.first_places)
         if state is None:
             return False
         for active in state.active:
             self.active_users.record_message(active.user, active.timestamp)
         return not state.active_partial
 
-    def _fetch_places(self) -> PlacesState | None:
+    def _fetch_places(self, fetch: Callable[[str], PlacesState]) -> PlacesState | None:
         """Return None if nobody is logged in, or the servers cannot answer."""
         if not self.user or self.has_external_servers:
             return None
         try:
-            return self.chat.places(self.user, ignored=self.ignored)
+            return fetch(self.user)
         except GivenUpError:
             raise
         except ClientError as error:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import Any
+from typing import Any, Literal
 
 from coreto.core.chat.channels import ReadPosition, read_positions
 from coreto.core.chat.chat import Chat
@@ -36,6 +36,9 @@ PEERS_MAX = 500
 """Maximum users that one request checks for unread direct messages."""
 NEW_CHAT_MESSAGES_MAX = 1_000
 """After reading this many messages of direct chats that the user has never opened, a request only names the others."""
+
+_Counts = Literal["no", "unread", "mention"]
+"""How a message counts for the reader. A mention is unread too, and every direct message is one."""
 
 
 def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
@@ -131,31 +134,51 @@ class _UnreadFinder:
             "read": read_until,
             "seq": channel.last_seq if channel else 0,
             "unread": len(unread),
-            "mentions": sum(_is_addressed_to(message, self._reader, self._chat) for message in unread),
+            "mentions": unread.count("mention"),
         }
         if is_partial:
             row["partial"] = self.is_partial = True
         return row
 
-    def unread_in(self, name: str, read_until: int) -> tuple[list[dict[str, Any]], bool]:
-        """Return the newest `UNREAD_MAX` unread messages of a conversation, and whether the search stopped early."""
+    def unread_in(self, name: str, read_until: int) -> tuple[list[_Counts], bool]:
+        """Return how the newest `UNREAD_MAX` unread messages count, and whether the search stopped early."""
         is_direct = name.startswith("@")
-        locations = self._newest_with(name[1:], read_until) if is_direct else self._newest_first(name, read_until)
-        unread: list[dict[str, Any]] = []
+        messages = (
+            self._classify_direct(name[1:], read_until) if is_direct else self._classify_channel(name, read_until)
+        )
+        unread: list[_Counts] = []
         room = UNREAD_MAX
-        for message in load_messages(locations, self._log):
+        for counts in messages:
             if not room:
                 return unread, len(unread) < UNREAD_MAX
             self.messages_read += 1
-            is_by_others = author_of(message) not in self._uncounted_authors
-            if is_by_others and is_readable(message, self._reader, self._chat.owners):
-                unread.append(message)
+            if counts != "no":
+                unread.append(counts)
                 room -= 1
             elif self._skips_left:
                 self._skips_left -= 1
             else:  # a flood has used up the skips, but each conversation still gets its newest messages checked
                 room -= 1
         return unread, False
+
+    def _classify_channel(self, channel: str, read_until: int) -> Iterator[_Counts]:
+        for message in load_messages(self._newest_first(channel, read_until), self._log):
+            if message["user"] in self._uncounted_authors:
+                yield "no"
+            else:
+                yield "mention" if _is_addressed_to(message, self._reader, self._chat) else "unread"
+
+    def _classify_direct(self, peer: str, read_until: int) -> Iterator[_Counts]:
+        """A teacher may have hundreds of direct chats, so this avoids the log, which is far slower than the tables."""
+        owners = self._chat.owners
+        inbox_key = self._chat.messages_key(self._reader)
+        may_have_private = owners.is_protected(self._reader) or owners.was_freed(self._reader)
+        for location in self._newest_with(peer, read_until):
+            is_for_reader = self._tables.get("messages", (inbox_key, location.seq)) == (location.log_index,)
+            if is_for_reader and may_have_private and not owners.owned_at(self._reader, location.log_index):
+                (message,) = load_messages([location], self._log)  # it may be private to an earlier owner of the name
+                is_for_reader = is_readable(message, self._reader, owners)
+            yield "mention" if is_for_reader else "no"
 
     def _newest_first(self, topic: str, read_until: int) -> Iterator[MessageLocation]:
         """Yield the messages in a channel, or to a user, after the log index `read_until`."""
@@ -185,9 +208,7 @@ class _UnreadFinder:
 
 
 def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:
-    """Whether this is a direct message, or a visible one that mentions the user."""
-    if "src" in message:
-        return True
+    """Whether a message in a channel is visible and mentions the user."""
     text = message["message"]
     return mentions(text, user) and not is_withheld(chat.tables, message["index"], message["user"], text)
 
