@@ -357,7 +357,7 @@ def test_script_is_told_that_a_command_has_not_waited_for_a_stuck_message(chat, 
 
     def script():
         chat.gate.clear()
-        yield from ("oi\n", "/who\n")
+        yield from ("oi\n", "/show\n")
         chat.gate.set()
 
     assert LineMode(session, io.StringIO(), stderr).run(script()) == 0
