@@ -170,6 +170,24 @@ def test_slowness_that_no_handover_can_fix_is_reported_with_its_cause_until_it_e
     assert (report_after_slowing(0.0)[1], run.changes) == (None, 0)
 
 
+@pytest.mark.parametrize("is_dead", [True, False])
+def test_bad_broker_moves_nothing_beside_a_voter_that_does_not_report_its_link(is_dead):
+    def as_release_10(source, _target, message):
+        if source != "s1" or not isinstance(message, Ping):
+            return message
+        vitals = msgspec.structs.replace(message.vitals, reaches_broker=None, broker_seconds=0.0)
+        return msgspec.structs.replace(message, vitals=vitals)
+
+    run = LastingFaults(0, 3)
+    watch_messages(run, as_release_10)
+    run.cluster.has_proxy = False  # so that the voters compare themselves
+    run.cluster.slow_down("broker", "links", 0.5)
+    if is_dead:
+        run.cluster.crash_broker()
+    run.wait(12)
+    assert (run.changes, causes(run)) == (0, {})
+
+
 def test_beside_an_older_voter_rank_alone_decides_and_nobody_pings():
     def as_older(source, _target, message):
         is_older = source == "s1" and isinstance(message, AppendAccepted)

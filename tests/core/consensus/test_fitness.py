@@ -65,7 +65,8 @@ SUCCESSORS = {
     "rebuilding": (SLOW, [voter(is_eligible=False)], ""),
     "speed waits for the handover delay": (SLOW, [WAITING], ""),
     "a missing proxy does not": (NO_PROXY, [WAITING], "a"),
-    "less unfit": (voter(2.0), [voter(0.6, is_ready=False, unfit_reason=UnfitReason("disk"))], "a"),
+    "hardly less unfit": (voter(1.5), [voter(0.6, is_ready=False, unfit_reason=UnfitReason("disk"))], ""),
+    "far less unfit": (voter(2.0), [voter(0.6, is_ready=False, unfit_reason=UnfitReason("disk"))], "a"),
 }
 
 

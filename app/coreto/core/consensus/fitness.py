@@ -79,11 +79,20 @@ def choose_successor(own: Vitals, peers: Mapping[str, Vitals]) -> str:
     better = {replica: peer for replica, peer in peers.items() if peer.is_eligible and is_better(peer, own)}
     choices = [replica for replica, peer in better.items() if peer.is_ready]
     if not choices:
-        # Speed alone is no reason to skip a peer's handover delay: it may be fast only because it has no load (H4). But
-        # an unfit peer never gets ready, and a chat that is broken cannot wait.
-        choices = [replica for replica, peer in better.items() if peer.unfit_reason or peer.unreached < own.unreached]
+        choices = [replica for replica, peer in better.items() if _is_last_resort(peer, own)]
     best = [one for one in choices if not any(is_better(peers[other], peers[one]) for other in choices)]
     return max(best, key=lambda replica: (peers[replica].rank, replica), default="")
+
+
+def _is_last_resort(peer: Vitals, own: Vitals) -> bool:
+    """Whether to hand over to a better peer that is not ready.
+
+    A broken chat cannot wait, and an unfit peer never gets ready. But two unfit voters with noisy links must not pass
+    the role back and forth. Any other peer keeps its handover delay: it may be fast only because it has no load (H4).
+    """
+    if peer.unreached != own.unreached:
+        return True
+    return peer.unfit_reason is not None and TO_FALL_BEHIND.is_exceeded(own.write_seconds, peer.write_seconds)
 
 
 class Debounce:
