@@ -173,8 +173,13 @@ class _UnreadFinder:
         owners = self._chat.owners
         inbox_key = self._chat.messages_key(self._reader)
         may_have_private = owners.is_protected(self._reader) or owners.was_freed(self._reader)
+        peer_row = find_user(self._tables, peer)
+        received_by_peer = peer_row.last_seq if peer_row else 0
         for location in self._newest_with(peer, read_until):
-            is_for_reader = self._tables.get("messages", (inbox_key, location.seq)) == (location.log_index,)
+            # `seq` numbers the messages to the receiver. One that the peer has not reached needs no lookup.
+            is_for_reader = location.seq > received_by_peer
+            if not is_for_reader:
+                is_for_reader = self._tables.get("messages", (inbox_key, location.seq)) == (location.log_index,)
             if is_for_reader and may_have_private and not owners.owned_at(self._reader, location.log_index):
                 (message,) = load_messages([location], self._log)  # it may be private to an earlier owner of the name
                 is_for_reader = is_readable(message, self._reader, owners)
