@@ -22,8 +22,8 @@ from scripts.measuring.peers.closed_loop import Task, Times
 STREAM = "bench"
 REPLICAS = 3
 REPLY_SECONDS = 10.0
-CREATE_SECONDS = 1.0
-"""Until JetStream has a leader, a request to create a stream may get no reply."""
+STARTING_SECONDS = 1.0
+"""Maximum wait for a reply from a cluster that is still forming, and may drop requests."""
 RECEIVE_BYTES = 2**18
 
 _connection_numbers = itertools.count()
@@ -75,7 +75,7 @@ def create_stream(port: int) -> bool:
     """Return whether the stream exists and has a leader."""
     settings = {"name": STREAM, "subjects": [STREAM], "num_replicas": REPLICAS, "storage": "file"}
     with closing(Connection(port)) as connection:
-        connection.socket.settimeout(CREATE_SECONDS)
+        connection.socket.settimeout(STARTING_SECONDS)
         try:
             return bool(connection.ask("CREATE", settings).get("cluster", {}).get("leader"))
         except TimeoutError:
@@ -94,9 +94,17 @@ def measure(ports: Sequence[int], task: Task) -> Sample:
         return times.sample(admin.ask("INFO")["state"]["messages"] - before["state"]["messages"])
 
 
-def publish_one(port: int) -> bool:
+def takes_writes(port: int) -> bool:
+    try:
+        return publish_one(port, STARTING_SECONDS)
+    except TimeoutError:
+        return False
+
+
+def publish_one(port: int, seconds: float = REPLY_SECONDS) -> bool:
     """Return whether one message, on a new connection, is acknowledged."""
     with closing(Connection(port)) as connection:
+        connection.socket.settimeout(seconds)
         connection.socket.sendall(connection.request(STREAM.encode(), 0, b"oi"))
         while not (replies := connection.replies()):
             pass

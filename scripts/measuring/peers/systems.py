@@ -128,7 +128,7 @@ def nats_cluster(folder: Path, sync: str) -> Iterator[tuple[list[int], list[int]
     """
     for start in range(NATS_STARTS_MAX):
         with _nats_servers(folder / f"start-{start}", sync) as (ports, pids):
-            if _have_all_joined(ports[0]):
+            if _have_all_joined(ports):
                 yield ports, pids
                 return
     raise SystemExit(f"The NATS servers did not form a cluster in {NATS_STARTS_MAX} starts.")
@@ -392,9 +392,9 @@ def _all_running(commands: Sequence[Sequence[str]], folder: Path, ports: Sequenc
         yield [process.pid for process in started]
 
 
-def _have_all_joined(port: int) -> bool:
+def _have_all_joined(ports: Sequence[int]) -> bool:
     deadline = time.monotonic() + NATS_JOIN_SECONDS
-    while not drive_nats.create_stream(port):
+    while not (drive_nats.create_stream(ports[0]) and all(map(drive_nats.takes_writes, ports))):
         if time.monotonic() > deadline:
             return False
         time.sleep(0.05)
