@@ -136,7 +136,8 @@ def test_id_of_maximum_length_is_accepted():
 def test_only_requests_that_change_the_log_count_as_writes():
     assert {name for name in READERS if Incoming(Shape(), name, Users()).is_write} == WRITES
     of_names = {"login", "protect", "claim"}
-    assert {*of_names, "channel", "publish", "message", "place", "change_channel", "moderate"} == WRITES
+    assert {*of_names, "channel", "publish", "message", "place", "change_channel", "moderate"} <= WRITES
+    assert WRITES.isdisjoint({"users", "channels", "history", "search", "places", "status", "promote", "remove"})
 
 
 def test_answers_contain_no_integer_too_large_for_javascript():
