@@ -88,7 +88,7 @@ def work_through(title, folder):
     marked(
         [title for title in SECTIONS if title != "A lens"],
         pytest.mark.nightly("starts pytest or a check; CI follows the other recipes"),
-        only=["0:30 Run tests, and break a rule", "A rule of the check"],
+        only=["Running the tests", "A rule of the check"],
     ),
 )
 def test_exercise_prints_what_the_page_shows(title, tmp_path):

@@ -1,5 +1,5 @@
-"""The benchmark (`coreto bench`): measures the performance of a cluster under load.
+"""`coreto bench`: measures cluster performance under load.
 
-`load` sends the requests of one measurement. `runs` starts the cluster, repeats the measurements, and writes the
+`load` sends the requests for one measurement. `runs` starts the cluster, repeats the measurements, and writes the
 results.
 """

@@ -1,10 +1,10 @@
-"""The command line (architecture.md §9): `main` parses the arguments, runs a command, and turns every way in which it
-can end into an exit status.
+"""The command line (architecture.md §9). `main` parses arguments, runs a command and maps its outcome to an exit
+status.
 
-Large modules are imported only after the command is known, so that `--help` is quick.
+Large modules are imported lazily to keep `--help` fast.
 
 Here a *role* is a command in `commands.ROLES`, such as `up`, `server` or `chat`. It runs until it is stopped, so Ctrl-C
-is its normal end. Ctrl-C interrupts any other command.
+is a normal exit. Ctrl-C interrupts any other command.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
-"""The client library: requests (`Client`), subscriptions (`Subscription`), and a `Bot`.
+"""The client library: requests (`Client`), subscriptions (`Subscription`), and an automated client (`Bot`).
 
-Users' programs need only the names that are exported here (docs/en/python.md). The files have three subjects:
+The names exported here are the public API (docs/en/python.md). The modules fall into three groups:
 
 - Requests: `client`, which uses `session_driver` for retries, `connections` for sockets, and `directory` for addresses.
-- Subscriptions of users' programs, without a thread: `subscription`, `subscription_driver`, `fetch_plan`,
-  `topic_reader`.
-- Coreto's own prompt, page and commands: `chat` combines several clients with `inbox`, a thread for subscriptions, and
-  with the questions about the cluster (`cluster_checker`, `membership`, `admin`, `clocks`).
+- Threadless subscriptions for user code: `subscription`, `subscription_driver`, `fetch_plan`, `topic_reader`.
+- Coreto's own REPL, web interface and commands: `chat` combines several clients with `inbox`, a thread for
+  subscriptions, and with cluster queries (`cluster_checker`, `membership`, `admin`, `clocks`).
 """
 
 import os

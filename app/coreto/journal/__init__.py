@@ -1,4 +1,12 @@
-"""The journal: typed events about what happened in a cluster, and their storage in memory and in files.
+"""The journal: a trace of typed cluster events, stored in memory or in files.
 
-A role passes each `Event` to its `Recorder`, which completes it and gives it to a `Sink`. See docs/design/journal.md.
+A role passes each `Event` to its `Recorder`, which fills in the common fields and forwards it to a `Sink` (a callback).
+See docs/design/journal.md.
+
+Terminology:
+
+- lane: the name of the role that recorded an event, and its line in a diagram. Elsewhere, `Lane` is one direction of a
+  link (`net`), a command queue (`prompt`, `page`) or a message's destination (`tools`).
+- state event: any event other than `Traffic` (messages, applied entries, and the `Snapshot` of a log or timer).
+- tapped: known only from captured traffic.
 """

@@ -4,7 +4,7 @@
 |---|---|
 | a role's thread and its loop | `worker`, `selector`, `threads`, `turn_lock`, `cancellation` |
 | sockets and ports | `sockets`, `port_pair`, `tcp_ports` |
-| who may connect | `security`, `zap_handler`, `owner_secret` |
+| authentication | `security`, `zap_handler`, `owner_secret` |
 | injected network faults | `links`, `lane` |
 | protection from floods and slow disks | `connection_limiter`, `backlog`, `tcp_throttle`, `stall_guard` |
 | this computer's address | `own_address`, `advertised_address`, `interfaces` |

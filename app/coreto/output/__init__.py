@@ -1,5 +1,4 @@
-"""The results of commands, and how they are printed: as lines, as tables, or as data for programs.
+"""Command results and their rendering as text, tables or machine-readable data.
 
-A command prints nothing itself. It returns one of the classes in `results`, which `render` turns into lines for people,
-and `json_data` into JSON.
+Commands never print. They return a type from `results`, which `render` formats as text and `json_data` as JSON.
 """

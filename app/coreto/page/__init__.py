@@ -1,5 +1,12 @@
-"""The page: shows a cluster in a browser, live or from a journal (docs/en/page.md).
+"""The web interface: shows a cluster in a browser, live or from a journal (docs/en/page.md).
 
-`timeline` turns events into frames, and `web` sends them to browsers, which compute their whole display from them
-(`files`). `chat`, `teaching` and `tools` add the routes of their tabs, and `hosting` starts the server.
+`timeline` turns events into frames, and `web` sends them to browsers, which do all the rendering (`files`). `chat`,
+`teaching` and `tools` add the routes for their tabs, and `hosting` starts the server.
+
+Terminology:
+
+- lens: a tab of the web interface.
+- frame: a summary of 0.1 s of events, produced by a `Feed`.
+- stream: the long-lived HTTP response that sends updates to a browser as JSON Lines.
+- access level: what a browser's key allows (chat, watch or teach).
 """

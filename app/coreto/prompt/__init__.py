@@ -1,7 +1,9 @@
-"""The prompt for chatting and for controlling the cluster.
+"""The REPL for chatting and controlling the cluster.
 
 A typed line goes from `screen` to `interpreter`, which parses it and calls its function in `commands`. That function
-uses the `ChatSession`, and returns a result (`output.results`), which `screen` prints. `run.py` starts all this.
+uses the `ChatSession`, and returns a result (`output.results`), which `screen` prints. `run.py` is the entry point.
+
+A *banner* is a question or name code shown above the input line until the next line is entered.
 """
 
 RESTART_CLUSTER = -1

@@ -1,1 +1,1 @@
-"""Converts what roles send and receive into events, for real and for simulated clusters."""
+"""Converts role traffic into journal events, in both real and simulated clusters."""

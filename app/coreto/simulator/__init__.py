@@ -1,12 +1,12 @@
 """Runs the real state machines of `core` on a virtual network, with virtual disks and virtual time.
 
-A run uses no socket, thread or real clock, so the same input always gives the same run. `virtual_time` orders all
-actions, `cluster` is the network, and `server`, `broker` and `reference` drive the state machines. `checkers` tests the
-invariants at every step. Three kinds of runs are built on that:
+Runs are deterministic: they use no sockets, threads or real clocks. `virtual_time` orders all actions, `cluster` is the
+network, and `server`, `broker` and `reference` drive the state machines. `checkers` tests the invariants at every step.
+There are three kinds of run:
 
-- Random runs (`coreto simulate`): a seed draws the `faults` and the `workload`. Begin with `run`.
-- Protocol scripts (`coreto play`): commands decide each delivery and each crash. Begin with `script`.
-- `puzzles`: a player decides, while one rule of the protocol is switched off (`removed_rules`).
+- Random runs (`coreto simulate`): a seed determines the `faults` and the `workload`. Start with `run`.
+- Protocol scripts (`coreto play`): commands control each delivery and each crash. Start with `script`.
+- `puzzles`: a player is in control, with one protocol rule disabled (`removed_rules`).
 
-`take_over` is a separate, small simulation of how a lab replaces its first machine.
+`take_over` is a small, separate simulation of how a lab replaces its first machine.
 """

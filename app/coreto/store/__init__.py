@@ -1,5 +1,5 @@
-"""Stores the data that a server or the reference needs after a crash. Each has its own SQLite file.
+"""Durable storage. Each server, and the reference, has its own SQLite file.
 
-Read `server.py` first: it combines `meta` (single values), `log` and `tables` in one file. `database` opens such files,
-and `damage` and `wal` find damage in them. `copies` and `erasure` work on the files of stopped servers.
+Read `server.py` first: it combines `meta` (single values), `log` and `tables` in one file. `database` opens these
+files, and `damage` and `wal` detect corruption. `copies` and `erasure` work on the files of stopped servers.
 """

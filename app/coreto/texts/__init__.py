@@ -1,8 +1,8 @@
-"""Text for users: its translation, and the reading of text that users write.
+"""Translates user-facing strings and parses user input.
 
 The English messages are in the source code, and the Portuguese ones in `locale/pt/LC_MESSAGES/coreto.po`. `_("…")`
-translates at once. `N_("…")` only marks a message, and a `Sentence` carries one with its values, for translation later.
-`user_text`, `quantities` and the `toml_…` modules read what people type or save.
+translates immediately. `N_("…")` only marks a message, and a `Sentence` carries one with its arguments for deferred
+translation. `user_text`, `quantities` and the `toml_…` modules parse typed input and files.
 """
 
 from typing import TYPE_CHECKING

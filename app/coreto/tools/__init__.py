@@ -1,1 +1,1 @@
-"""The tools for other people's systems: they record traffic, run compose projects, and check them."""
+"""Tools for external systems: traffic capture, a Compose runner and the checker (docs/en/your-project.md)."""

@@ -1,5 +1,5 @@
-"""Turns the events of a journal into sentences, explanations (`/why`), checks of invariants, and pictures.
+"""Turns journal events into descriptions, explanations (`/why`), invariant checks and diagrams.
 
-Nothing here asks the cluster, so all of it also works on a journal from a file. This package is unrelated to the role
-*view*, which repeats publications in another format.
+Nothing here queries the cluster, so it all works on saved journals too. This package is unrelated to the *view* role,
+which republishes messages in another format.
 """

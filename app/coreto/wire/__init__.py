@@ -1,1 +1,1 @@
-"""Converts bytes to typed messages and back, and checks names and message texts."""
+"""Encodes and decodes typed messages, and validates names and message text."""

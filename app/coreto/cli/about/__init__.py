@@ -1,1 +1,1 @@
-"""The commands about Coreto itself: help, the manual, the version, and diagnosis."""
+"""Help, manual, version and diagnostic commands."""

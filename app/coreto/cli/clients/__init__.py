@@ -1,1 +1,1 @@
-"""The commands that use a cluster as its clients do."""
+"""Commands that connect to a cluster as clients."""

@@ -1,1 +1,1 @@
-"""The commands that start a cluster or a single role."""
+"""Commands that start a cluster or a single role."""

@@ -1,1 +1,1 @@
-"""The commands that control a running cluster, or work on the files of a stopped one."""
+"""Commands that manage a running cluster or a stopped cluster's files."""

@@ -1,1 +1,1 @@
-"""The commands for lessons, scenarios, protocol scripts and the simulator."""
+"""Commands for lessons, scenarios, protocol scripts and the simulator."""

@@ -1,1 +1,1 @@
-"""The commands for other people's systems: `coreto tap` and `coreto check`."""
+"""Commands for external systems: `coreto tap` and `coreto check`."""

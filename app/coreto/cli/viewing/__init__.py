@@ -1,1 +1,1 @@
-"""The commands that show or convert a journal."""
+"""Commands that show or convert a journal."""

@@ -1,1 +1,1 @@
-"""The broker: sends each request to a server, and returns the reply."""
+"""The broker: routes each request to a server and returns the reply."""

@@ -1,1 +1,1 @@
-"""Users, channels and messages: the state that the log produces."""
+"""Users, channels and messages: the state derived from the log."""

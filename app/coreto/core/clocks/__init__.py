@@ -1,1 +1,1 @@
-"""Synchronises the application clocks of the servers with the Berkeley algorithm."""
+"""Berkeley synchronization of the servers' application clocks."""

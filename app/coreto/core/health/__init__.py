@@ -1,10 +1,9 @@
-"""The state of a cluster as a client can measure it: who is down, and whether the chat works.
+"""Cluster health as seen by a client: which roles are down and whether the chat is available.
 
-The prompt and the page only put this state into words, and draw no conclusions of their own. The state is found in four
-steps:
+The REPL and web interface only display this state; they infer nothing themselves. It is computed in four steps:
 
-    check          decides which programs to ask, and for how long
+    check          decides which programs to query, and for how long
     observations   holds their replies
-    assess         draws the conclusions, with the help of `links`
+    assess         evaluates them, using `links`
     state          is the result
 """

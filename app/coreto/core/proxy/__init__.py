@@ -1,5 +1,5 @@
-"""Two jobs around the proxy. `view` translates publications for clients that expect another format. `connection_limits`
-limits the connections and subscriptions on a port, the proxy's or any other role's.
+"""Proxy logic. `view` translates publications for clients that expect another format. `connection_limits` caps
+connections and subscriptions on any role's port.
 
-The forwarding of publications needs no state machine, and is in `roles`.
+Forwarding needs no state machine, so it lives in `roles`.
 """

@@ -1,1 +1,1 @@
-"""The reference: lists the live servers, and gives each server its rank."""
+"""The reference: tracks live servers and assigns their ranks."""

@@ -1,1 +1,1 @@
-"""The control endpoint of a running cluster, its client, and the injection of faults."""
+"""The control endpoint, its client, and fault injection."""

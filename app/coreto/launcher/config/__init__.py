@@ -1,1 +1,1 @@
-"""What a cluster and each of its roles should look like: descriptions, addresses and dialects."""
+"""Cluster and role configuration: descriptions, addresses and dialects."""

@@ -1,1 +1,1 @@
-"""The data folder: its lock, its keys and servers, and what a start does with it."""
+"""The data folder: locking, keys, server data and startup decisions."""

@@ -1,1 +1,1 @@
-"""The NATS servers of a cluster whose log is in a stream."""
+"""Runs the NATS servers when the log is stored in JetStream."""

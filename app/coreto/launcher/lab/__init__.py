@@ -1,1 +1,1 @@
-"""A cluster on several machines: opening it, servers that join, and the take-over of the first machine."""
+"""Multi-machine clusters: network access, joining servers and first-machine takeover."""

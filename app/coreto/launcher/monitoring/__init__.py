@@ -1,1 +1,1 @@
-"""Watches a running cluster and its computer, and writes the notices for the user."""
+"""Monitors a running cluster and its host, and notifies the user."""

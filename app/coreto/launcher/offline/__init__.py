@@ -1,1 +1,1 @@
-"""Work on the files of stopped servers: backup and restore, recovery, reset, erase, upgrade, and moving the log."""
+"""Offline maintenance: backup, restore, recovery, reset, erase, upgrade and log migration."""

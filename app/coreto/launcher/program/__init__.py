@@ -1,1 +1,1 @@
-"""What belongs to the whole program: its signals, its name, its garbage collector and its unpacked files."""
+"""Process-wide concerns: signals, the program name, garbage collection and unpacked files."""

@@ -1,6 +1,5 @@
-"""The server's half of the chat in the browser (docs/en/chat.md).
+"""The backend of the browser chat (docs/en/chat.md).
 
-The browser gets data, and every request names its user and its conversation. So nothing here decides where a text goes,
-and any request can be repeated or sent from a copy of the tab. A message carries the request id that the browser chose,
-so the cluster stores it once, however often it is sent.
+Responses are plain data, and every request names its user and conversation, so any request can be retried or sent from
+a duplicated tab. Messages carry a browser-generated request id, which the cluster uses for deduplication.
 """

@@ -1,1 +1,1 @@
-"""Turns the events of a journal into the frames that a browser draws."""
+"""Converts journal events into frames for the browser."""

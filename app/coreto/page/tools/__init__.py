@@ -1,1 +1,1 @@
-"""The pages of the tap and of the check."""
+"""Web pages for the tap and the checker."""

@@ -1,1 +1,1 @@
-"""The web server: its routes, its access control and its static files."""
+"""The web server: routes, access control and static files."""

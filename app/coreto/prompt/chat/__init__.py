@@ -1,1 +1,1 @@
-"""The conversations of a prompt's user."""
+"""The REPL user's conversations."""

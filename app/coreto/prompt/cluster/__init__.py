@@ -1,5 +1,5 @@
-"""What the prompt shows of the cluster.
+"""Cluster status in the REPL.
 
-`watcher` checks the cluster, and `core.health` concludes a `ClusterState` from the replies. `state` adds sentences to
-it, which gives a `ClusterView`. The other files make notices, tables and explanations from that view.
+`watcher` polls the cluster, and `core.health` derives a `ClusterState` from the replies. `state` adds descriptions to
+produce a `ClusterView`, from which the other modules build notices, tables and explanations.
 """

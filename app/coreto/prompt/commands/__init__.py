@@ -1,6 +1,6 @@
-"""The commands of the prompt: each is one function, in the file of its group.
+"""REPL commands: one function per command, one module per group.
 
-`interpreter.command_definition` explains the decorator `@command`.
+`interpreter.command_definition` documents the `@command` decorator.
 """
 
 # Importing a file adds its commands, in the order that /help shows.

@@ -1,1 +1,1 @@
-"""Parses, completes and executes the lines that are typed."""
+"""Parses, completes and executes input lines."""

@@ -1,1 +1,1 @@
-"""Protected names at the prompt. Such a name can be used only with its code, a password (docs/en/names.md)."""
+"""REPL support for protected names, which require a code (a password). See docs/en/names.md."""

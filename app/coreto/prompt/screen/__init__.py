@@ -1,1 +1,1 @@
-"""The prompt's input and output: a full terminal, or plain lines."""
+"""REPL input and output, in full-terminal or plain line mode."""

@@ -1,1 +1,1 @@
-"""The prompt of a project that runs under the tap."""
+"""The REPL for `coreto tap`."""

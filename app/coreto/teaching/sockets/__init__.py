@@ -1,5 +1,5 @@
-"""The sandbox of the lens Sockets: small experiments on real ZeroMQ sockets, apart from the cluster.
+"""The Sockets tab's sandbox: small experiments on real ZeroMQ sockets, isolated from the cluster.
 
-A lesson writes an experiment as a list of *moves*, such as `request ana s1 hi` (see `moves`). `run` plays them, and
-returns a trace that the page draws.
+A lesson defines an experiment as a list of *moves*, such as `request ana s1 hi` (see `moves`). `run` executes them and
+returns a trace for the browser.
 """

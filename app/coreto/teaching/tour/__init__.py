@@ -1,1 +1,1 @@
-"""The tour: shows the program on a real cluster, and checks the result at the end."""
+"""The tour: a demo on a real cluster that verifies its own result."""

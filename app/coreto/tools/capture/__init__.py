@@ -1,9 +1,22 @@
 """Reads the traffic of any ZeroMQ system from a packet capture (docs/en/captures.md).
 
-Each step takes its input piece by piece, has limits on its memory, and knows only the step before:
+Each stage is incremental, uses bounded memory and depends only on the previous one:
 
     wire → conversations, delivery → formats → hosts, meaning → findings → journaling
 
-`tap.Tap` joins the steps. A file is first read by the `survey`, if its connections are older than the capture or its
-programs share an address. Only `files` and `recent_events` open files; nothing here has a socket, a thread or a clock.
+`tap.Tap` connects the stages. `survey` makes an extra pass first if a file has *late* connections (opened before the
+capture) or programs that share an address. Only `files` and `recent_events` open files; nothing here uses sockets,
+threads or clocks.
+
+Terminology:
+
+- host: a program in a capture.
+- hop: a message on one connection; a brokered request has two.
+- leaf, path: one value in a decoded message, and the keys that lead to it.
+- kind: a program's own name for a message (`entrar`). Its *shape* is what all such messages share, and its *purpose*
+  (`act`) is Coreto's name for it (`login`).
+- exchange: a request and its reply.
+- post: a published chat message.
+- copy: a replication message between servers.
+- reading: the table of inferred purposes. A *correction* is a user's override of one row.
 """

@@ -1,6 +1,8 @@
-"""Runs somebody's compose project on the user's Docker, watches it and injects faults (docs/design/compose.md).
+"""Runs a Compose project, monitors it and injects faults (docs/design/compose.md).
 
-Begin with `run`. `folders` copies the project, `project` reads it, `safety_checks` judges what it asks for, and `plan`
-turns that into what really runs. `builds` makes the images, `network` the networks, and `watch` reports what the
-containers do. `workspace` removes everything afterwards, also after a crash.
+Start with `run`. `folders` copies the project, `project` parses it, `safety_checks` vets it, and `plan` produces the
+configuration that actually runs. `builds` creates the images, `network` creates the networks, and `watch` reports
+container events. `workspace` cleans up, even after a crash.
+
+The *engine* is Docker or Podman. The *visitor* is Coreto's own container on the project's network.
 """

@@ -1,6 +1,6 @@
-"""Finds likely mistakes in the traffic, such as a request without a reply. Each is a *finding*.
+"""Detects likely bugs (*findings*) in the traffic, such as an unanswered request.
 
-`dispatcher` passes the traffic to the watchers, and `listing` keeps what they find. The sentences for the user are in
-`journal.finding_sentences`. A finding is withdrawn if later traffic disproves it. That something did *not* happen is
-reported only if the connections on which it would show were read completely.
+`dispatcher` passes the traffic to the watchers, and `listing` collects their findings. User-facing descriptions are in
+`journal.finding_sentences`. A finding is withdrawn if later traffic disproves it. A missing message is reported only if
+the relevant connections were captured in full.
 """

@@ -1,5 +1,5 @@
-"""Decodes the body of a message: one `Format` for each way of writing values as bytes. Begin with `payloads`.
+"""Decodes message bodies, with one `Format` per serialization format. Start with `payloads`.
 
-A format can also replace one field of a body. The check of a system uses that to send a student's own request again,
-with another text or time in it.
+A format can also replace a single field, which lets the system checker replay a student's request with different text
+or a different timestamp.
 """

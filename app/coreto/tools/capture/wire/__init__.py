@@ -1,4 +1,4 @@
-"""Turns the bytes of a capture into ZeroMQ frames, in this order: `packets`, `network`, `tcp`, `zmtp`.
+"""Turns captured bytes into ZeroMQ frames, in this order: `packets`, `network`, `tcp`, `zmtp`.
 
-`network` also finds name lookups, which `dns` reads.
+`network` also finds name lookups, which `dns` parses.
 """

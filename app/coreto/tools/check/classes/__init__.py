@@ -1,1 +1,1 @@
-"""Checks the hand-ins of a class."""
+"""Checks a whole class's submissions."""

@@ -1,10 +1,10 @@
-"""Reads an edition of the students' assignment from its TOML file, such as `2026.toml` in this folder.
+"""Loads an edition (one year's assignment) from a TOML file, such as `2026.toml` in this folder.
 
-An edition has numbered *parts*, which are handed in one after the other; *demands*, the single requirements, each with
-a key such as "login"; and *numbers*, such as how many servers must run. Each rule of the check names the demands that
-it tests, and only a demand of the chosen edition can make a program wrong.
+An edition has numbered *parts*, which are submitted in order; *demands*, the individual requirements, each with a key
+such as "login"; and *numbers*, such as how many servers must run. Each checker rule names the demands that it tests,
+and a program can fail only the selected edition's demands.
 
-A teacher's own file can be based on a built-in edition, and then contains only the differences:
+A custom edition can extend a built-in one and list only the differences:
 
     based_on = "2026"
     without = ["printing"]      # demands to leave out

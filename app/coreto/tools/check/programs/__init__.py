@@ -1,5 +1,5 @@
-"""Checks one client, server or reference, while the checker plays the roles around it.
+"""Checks one client, server or reference by simulating its peers.
 
-`runner` starts the checker's process, and `checker` sets up the check. The modules named `*_steps` use and disturb the
-program, and `recorder` keeps what happened for the rules.
+`runner` starts the checker's process, and `checker` sets up the check. The `*_steps` modules send requests and inject
+faults, and `recorder` records the outcome for the rules.
 """

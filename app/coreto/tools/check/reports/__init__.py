@@ -1,1 +1,1 @@
-"""Writes the results of checks as text, HTML, CSV, JSON and JUnit."""
+"""Writes check results as text, HTML, CSV, JSON and JUnit."""
