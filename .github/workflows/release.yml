@@ -48,8 +48,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # A program needs the C library of the system that built it, or a newer one. Debian 11 has glibc 2.31.
-          - { system: ubuntu-24.04, container: "python:3.13-bullseye" }
+          # A program needs the C library of the system that built it, or a newer one. Debian 12 has glibc 2.36.
+          - { system: ubuntu-24.04, container: "python:3.13-bookworm" }
           - { system: windows-latest }
           - { system: macos-latest }
           - { system: macos-15-intel }
