@@ -269,6 +269,6 @@ def test_manual_says_when_linux_disconnects_a_subscriber_that_does_not_read(cont
 
 
 def row_of_the_manual(language, subject):
-    page = (Path(__file__).parents[2] / "docs" / language / "operations.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs" / language / "security.md").read_text("utf-8")
     (row,) = [line for line in page.splitlines() if line.startswith("|") and subject in line.split("|")[1]]
     return row

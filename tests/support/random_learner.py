@@ -136,7 +136,7 @@ class RandomLearner:
         self.hands.card.wait_for(state="detached")
         self.screen()
         # A clock that was turned back is listed until the next comparison, so the clocks themselves are read.
-        # Exempt by ten-minutes.md: "the clock of s1 jumps 5 s ahead, until the coordinator corrects it"
+        # Exempt by ten-minutes.md: "s1's clock jumps 5 s ahead, until the coordinator corrects it"
         faults = [row for row in self.cluster.run("/faults")["rows"] if "clock jumped" not in row["what"]]
         clocks = self.page.evaluate("['s1', 's2', 's3'].map((name) => coreto.page.state.roles[name].ahead ?? 0)")
         if faults or any(map(round, clocks)):
@@ -250,7 +250,7 @@ class RandomLearner:
                 return True
             if screen["surprise"]:
                 failures.append(screen["number"])
-            # Exempt by operations.md: "the highest rank takes over once it has had no trouble for 10 s"
+            # Exempt by operations.md: "The highest-ranked server takes over again 10 s after it has recovered."
             if failures.count(screen["number"]) == TRIES_MAX:
                 break
             is_beyond = screen["number"] == len(lesson_of(screen).cards) and "summary" not in screen["looks"]

@@ -1,4 +1,4 @@
-"""What students can do to others in a class, as docs/en/operations.md says: each attempt is made at every entrance.
+"""What students can do to others in a class, as docs/en/security.md says: each attempt is made at every entrance.
 
 Every address of the loopback network stands for a machine.
 """

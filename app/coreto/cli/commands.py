@@ -167,8 +167,8 @@ LOG = value(
 )
 JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, as a JSON line"))
 OLDER_FORMS = switch("--older-forms", N_("handle journals, CSV tables and settings as earlier releases did"))
-"""For scripts that depend on an earlier release, where a later one behaves differently. docs/en/operations.md lists the
-differences, under "Older forms"."""
+"""For scripts that depend on an earlier release, where a later one behaves differently. docs/en/compatibility.md lists
+the differences, under "Legacy behaviour"."""
 ADVERTISE = value(
     "--advertise",
     "HOST",

@@ -191,7 +191,7 @@ def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
             raise UnreadableError(_needs_format(FORMAT), block.line)
     reason = _(
         "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
-        "Network, and `coreto guide lessons` has more names"
+        "Network, and `coreto guide lesson-format` has more names"
     )
     raise UnreadableError(reason, error_line)
 
@@ -235,7 +235,7 @@ def read_fact(number: int, line: str, version: int) -> Fact:
     if kind not in FACT_VALUES or not re.fullmatch(FACT_VALUES[kind], _with_any_name(value)):
         reason = _(
             "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
-            "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lessons` has more"
+            "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lesson-format` has more"
         )
         raise UnreadableError(reason, number)
     return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)

@@ -1,6 +1,6 @@
 """Reads a lesson: one Markdown file that is the teacher's plan, the presenter's cards and the students' sheet.
 
-Teachers write such files too, so this is a stored format. docs/en/lessons/README.md describes it. A card is:
+Teachers write such files too, so this is a stored format. docs/en/lesson-format.md describes it. A card is:
 
     ### One sentence, or a question
 

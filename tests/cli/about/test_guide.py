@@ -18,7 +18,7 @@ LESSONS = sorted(path for path in PAGES if re.fullmatch(r"../lessons/(?!README).
 TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)
 
 
-@pytest.mark.parametrize(("language", "title"), [("en", "Ten minutes"), ("pt", "Dez minutos")])
+@pytest.mark.parametrize(("language", "title"), [("en", "Installation and usage"), ("pt", "Dez minutos")])
 def test_guide_lists_its_chapters_in_the_language_of_the_reader(language, title):
     finished = run("guide", "--lang", language)
     assert finished.returncode == 0

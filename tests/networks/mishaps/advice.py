@@ -36,7 +36,7 @@ def free_space(lab, machine, _found):
 
 @advice(r"wipe (?:it|this server|this copy) with `coreto (reset[^`]*)`")
 def wipe(lab, machine, found):
-    # Exempt by lab.md: "Wipe no other server until `/status` says that all have the whole log."
+    # Exempt by lab.md: "Don't wipe another server until `/status` shows that all have the full log."
     if not lab.keeps_majority() or ("NAME" in found[1] and not lab.coordinator()):
         return False
     speaker = re.findall(r"\b(?:s|lab-)\d+(?=/server.db| stopped for good)", found.string[: found.start()])

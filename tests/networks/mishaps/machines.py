@@ -240,7 +240,7 @@ class Machine:
 
     def fingerprint(self):
         """Return a hash of each server's rows and of each key. Merely opening a database may change its bytes."""
-        # Exempt by operations.md: "A refusal changes no data"
+        # Exempt by data.md: "it exits without changing any data"
         keys = {file: hashlib.sha256(file.read_bytes()).digest() for file in self.home.rglob("*.key")}
         return keys | {file: hashlib.sha256(_rows(file)).digest() for file in self.home.rglob("server.db")}
 

@@ -83,7 +83,7 @@ class Model:
         return found
 
     def _allow_automatic_votes(self, status):
-        # Exempt by operations.md: "the coordinator also promotes a new learner by itself"
+        # Exempt by operations.md: "the coordinator also promotes a new learner automatically"
         if self.voters < set(status["voters"]) <= self.servers_on(self.first):
             self.voters |= self.wiped.intersection(status["voters"])
 
@@ -148,7 +148,7 @@ class Model:
     def check(self):
         """Check what holds after every step. Also write, so that a server that is off falls behind."""
         # Running voters may have no coordinator either, until somebody follows the advice. `make_whole` insists on one.
-        # Exempt by lab.md: "Until a majority of the voters runs, the prompt and the page name those that are missing."
+        # Exempt by lab.md: "Until a majority of voters is up, the prompt and web interface list the missing ones."
         # Exempt by operations.md: "If those have changed too, start each server with the `--host`"
         if self.is_majority(self.statuses()) and eventually(self.check_history, SETTLE_SECONDS):
             self.write()

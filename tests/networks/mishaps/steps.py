@@ -93,7 +93,7 @@ def _crossed(choices, *variants):
 
 def _expendable(lab):
     """The servers without whose data a majority is left. Only `lose_majority` wipes more."""
-    # Exempt by lab.md: "Wipe no other server until `/status` says that all have the whole log."
+    # Exempt by lab.md: "Don't wipe another server until `/status` shows that all have the full log."
     names = [name for name, machine in sorted(lab.places.items()) if machine.server_file(name).exists()]
     return [name for name in names if lab.keeps_majority([name])]
 
@@ -179,7 +179,7 @@ def remove(lab, name):
 
 def _may_take_over(lab):
     running = [name for name, machine in lab.places.items() if machine.runs and machine is not lab.first]
-    # Exempt by operations.md: "A take-over needs a coordinator."
+    # Exempt by operations.md: "A takeover requires a coordinator."
     if not lab.codes or not lab.is_majority(running):
         return []
     return [name for name, one in lab.machines.items() if not one.runs and (one.has_prompt or not one.command)]
@@ -298,7 +298,7 @@ def copy_folder(lab, name):
 
     losers = eventually(replaced_machines, SECONDS / 3)
     # Without its own server, the original finds no other server, and so never meets the copy.
-    # Exempt by running.md: "A server with old files has forgotten votes and writes that it acknowledged, so it stops"
+    # Exempt by running.md: "A server with stale files has lost votes and writes that it acknowledged, so it halts"
     if not losers and "This folder is an older copy" in original.unread:
         losers = [original]
     require(len(losers) == 1, "a lab has one first machine", f"replaced: {[machine.name for machine in losers]}")
@@ -441,7 +441,7 @@ def erase(lab):
     text = lab.acknowledged[0]
     lab.stop_all()
     is_done, said = lab.run_offline(lab.first, "erase", text)
-    # Exempt by operations.md: "So `erase` lists the `/promote` and `/remove` commands that bring all votes"
+    # Exempt by data.md: "`erase` first asks you to move all votes to the first machine"
     if changes := re.findall(r"/(promote|remove) ([\w-]+)", said):
         first, voters = lab.first, set(lab.voters)
         make_whole(lab)

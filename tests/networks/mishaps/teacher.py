@@ -111,7 +111,7 @@ class Teacher(Model):
         if "This is the first machine of the lab now" in machine.unread:
             self.first = machine
             return True
-        # Exempt by operations.md: "A take-over needs a coordinator."
+        # Exempt by operations.md: "A takeover requires a coordinator."
         machine.note(f"  # {machine.unread.strip()}")
         machine.require_unchanged(before)
         machine.command = former
@@ -144,7 +144,7 @@ class Teacher(Model):
         held = self.texts_in(machine.server_file(name).parent for name in self.servers_on(machine) - self.wiped)
         is_done, said = self.run_offline(machine, "recover", "--new-cluster")
         if is_done:
-            # Exempt by running.md: "half of the voters or more lost their data: go on with one server"
+            # Exempt by running.md: "continue with one server if at least half of the voters lost their data"
             self.acknowledged = held if "are LOST" in said else self.acknowledged
             self.found_cluster(machine, machine.data)
         return is_done

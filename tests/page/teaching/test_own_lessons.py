@@ -23,7 +23,7 @@ PAGES = documents()
 def example(language):
     """Return the lesson that the manual shows."""
     found = re.search(
-        r"(?m)^    <!-- lesson format.*\n(?:(?:    .*)?\n)+", PAGES[f"{language}/lessons/README.md"].decode()
+        r"(?m)^    <!-- lesson format.*\n(?:(?:    .*)?\n)+", PAGES[f"{language}/lesson-format.md"].decode()
     )
     assert found
     return textwrap.dedent(found[0])

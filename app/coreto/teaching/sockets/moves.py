@@ -1,4 +1,4 @@
-"""Parses the moves of a socket experiment, as a lesson writes them. docs/en/lessons/README.md describes each.
+"""Parses the moves of a socket experiment, as a lesson writes them. docs/en/lesson-format.md describes each.
 
 A *move* is one line, a verb with its arguments: `request ana s1 hi` lets the client ana send "hi" to the server s1. A
 *sandbox* is the list of moves on one card of a lesson. All its moves must belong to the same kind of experiment:
@@ -83,7 +83,7 @@ def _move(number: int, line: str) -> Move:
     if match is None:
         reason = _(
             "a move is like `request ana s1 hi`, `reply s1`, `subscribe ana lab` or `publish s1 lab hi`, with a text "
-            "of up to {limit} characters; `coreto guide lessons` has more",
+            "of up to {limit} characters; `coreto guide lesson-format` has more",
             limit=TEXT_CHARACTERS_MAX,
         )
         raise UnreadableError(reason, number)
