@@ -1,7 +1,7 @@
 """The clients (*rivals*) that compete for protected names in a random run, and the check of invariant I18: a name never
 has two owners.
 
-The rules under test (replication.md §7, "Protected names" and "Requests for names"):
+The rules under test (replication.md §7, "Protected names" and "Name requests"):
 
 - `protect` gives a free name to whoever sends a secret *code*. From then on, the name can be used only with that code.
   Direct messages to it are *private*: other readers get a placeholder instead of the text.

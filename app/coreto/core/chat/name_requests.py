@@ -1,4 +1,4 @@
-"""Requests for protected names, from devices that lack the code (replication.md §7, "Requests for names").
+"""Requests for protected names, from devices that lack the code (replication.md §7, "Name requests").
 
 A protected name can be used only with its secret *code* (see `protected_names`). A student who has lost the code asks
 the teacher for the name: the device makes up a new random code, and sends it with `claim`. The request gets four
