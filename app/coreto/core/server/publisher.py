@@ -21,9 +21,8 @@ from coreto.core.server.proxy_outage import ProxyOutage
 from coreto.core.settings import REPUBLISH_MAX
 from coreto.wire.log import ChannelCommand, Command, Entry, MarkedCommand
 from coreto.wire.publication import Publication
+from coreto.wire.services import MESSAGE_KINDS
 
-_MESSAGE_KINDS = ("publish", "message")
-"""The kinds of commands that store a message: one in a channel, and a direct one."""
 _CHANGE_SENTENCES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
 """The sentence for each change of a channel."""
 
@@ -69,7 +68,7 @@ class Publisher:
     def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
         command = entry.body
         assert isinstance(command, Command)
-        if command.kind in _MESSAGE_KINDS:
+        if command.kind in MESSAGE_KINDS:
             self._publish_message(index, seq, command.target, entry)
         elif isinstance(command, ChannelCommand) and command.change != "create" and self._publishes_changes:
             self._publish_change(index, entry, command)
@@ -136,7 +135,7 @@ def _max_messages_by_topic(entries: Iterable[Entry]) -> Counter[str]:
     counts: Counter[str] = Counter()
     for entry in entries:
         command = entry.body
-        if isinstance(command, Command) and command.kind in _MESSAGE_KINDS:
+        if isinstance(command, Command) and command.kind in MESSAGE_KINDS:
             counts[command.target] += 1
         elif isinstance(command, ChannelCommand) and command.change == "rename":
             old_name, new_name = command.target, command.text

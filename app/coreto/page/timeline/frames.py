@@ -26,6 +26,7 @@ from coreto.page.timeline.described_events import DescribedEvent, with_descripti
 from coreto.page.timeline.election_explanations import ElectionExplanations, Story
 from coreto.page.timeline.measurement import Measurement
 from coreto.page.timeline.server_states import ServerStates
+from coreto.wire.services import MESSAGE_KINDS
 
 FRAME_SECONDS = 0.1
 """Seconds in one frame; more while many browsers watch a busy cluster."""
@@ -274,7 +275,7 @@ class FrameBuilder:
         refused_clients = {item.who for item in answers.items if item.service == "no_quorum"}
         requests = (item for work in reversed(self._recent_work) for item in work.items)
         return bool(refused_clients) and any(
-            item.who in refused_clients and item.service in ("publish", "message") for item in requests
+            item.who in refused_clients and item.service in MESSAGE_KINDS for item in requests
         )
 
     def _add_delivery(self, sent: Sent, kind: str, time: float, totals: _FrameTotals) -> None:
