@@ -129,16 +129,17 @@ def test_displayed_reason_outlasts_two_good_rounds_and_returns_with_a_relapse():
 
 def test_intermittent_fault_is_displayed_through_its_pauses_and_a_later_steady_one_is_not():
     rounds = Rounds()
-    steps = ((SLOW, 2), (QUICK, 1), (SLOW, 1), (SLOW, 4), (QUICK, 5.5), (QUICK, 0.5), (SLOW, 6), (QUICK, 1.5))
+    steps = ((SLOW, 2), (QUICK, 1), (SLOW, 1), (SLOW, 4), (QUICK, 5.5), (QUICK, 18.5), (SLOW, 6), (QUICK, 1.5))
     shown = [rounds.run(*step).displayed_reason is not None for step in steps]
     assert shown == [False, False, False, True, True, False, True, False]
 
 
-def test_relapse_restarts_the_quiet_time():
+def test_relapse_slows_the_recovery_and_restarts_the_quiet_time():
     rounds = Rounds()
-    for own, seconds in ((SLOW, 6), (QUICK, 3), (SLOW, 1), (QUICK, 5)):
-        rounds.run(own, seconds)
-    assert [rounds.fitness.is_ready(10, now) for now in (19.5, 20)] == [False, True]
+    for own, seconds in ((SLOW, 6), (QUICK, 3), (SLOW, 1), (QUICK, 15.5)):
+        assert rounds.run(own, seconds).is_unfit
+    assert rounds.run(QUICK, 0.5).is_fit
+    assert [rounds.fitness.is_ready(20, now) for now in (29.5, 30)] == [False, True]
 
 
 def test_speed_between_the_margins_keeps_either_verdict():

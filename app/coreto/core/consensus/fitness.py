@@ -46,6 +46,9 @@ ROUND_SECONDS_MAX = 2.0
 """One round counts for at most this long, so that a single long stop is not a lasting fault."""
 DISPLAY_SECONDS = 1.5
 """The screens name a steady fault for this long after its last bad round, so that they do not flicker."""
+INTERMITTENT_FACTOR = 4
+"""A lasting fault that comes and goes must be gone this many times as long, for the score and for the screens. With a
+quarter of its packets lost, a link may look healthy for several seconds."""
 
 
 def is_better(vitals: Vitals, other: Vitals) -> bool:
@@ -113,7 +116,10 @@ class Debounce:
         return self._score == 0
 
     def is_displayed(self, now: float) -> bool:
-        return (self.is_lasting and self._is_intermittent) or now < self.last_seen_at + DISPLAY_SECONDS
+        return now < self.last_seen_at + DISPLAY_SECONDS * self._recovery_factor()
+
+    def _recovery_factor(self) -> int:
+        return INTERMITTENT_FACTOR if self.is_lasting and self._is_intermittent else 1
 
     def on_round(self, seconds: float, now: float, *, is_bad: bool) -> None:
         weight = min(seconds, ROUND_SECONDS_MAX)
@@ -121,7 +127,7 @@ class Debounce:
             self._score = min(self._score + weight, LASTING_SECONDS)
             self._is_intermittent = self._has_paused
         else:
-            self._score = max(self._score - weight, 0.0)
+            self._score = max(self._score - weight / self._recovery_factor(), 0.0)
             self._has_paused = not self.is_clear
         if self._score in (0, LASTING_SECONDS):
             self.is_lasting = is_bad

@@ -65,8 +65,9 @@ class WriteEstimate:
     @property
     def slowest_part(self) -> str:
         """The processor comes first, because a stop during a sync looks like a slow disk."""
-        limit = max(OWN_SHARE * sum(self.delays.values()), PROMPT_SECONDS / 2)
-        return next((part for part, seconds in self.delays.items() if seconds >= limit), "links")
+        limit = max(OWN_SHARE * sum(self.delays.values()), PROMPT_SECONDS)
+        longest = max(self.delays, key=self.delays.__getitem__)
+        return next((part for part, seconds in self.delays.items() if seconds >= limit), longest)
 
     def causes(self, own_name: str) -> dict[str, str]:
         """Return the slow part of each program that a write waits for, by name."""
