@@ -71,7 +71,7 @@ def test_short_run_keeps_all_requests_and_the_documented_limits():
         for fault in faults:
             kinds.add(type(fault))
             if isinstance(fault, LinkFault):
-                assert fault.delay <= 1.5
+                assert fault.delay in (0, 0.01) or 0.3 <= fault.delay <= 1.5
                 assert fault.time + fault.duration <= faults[0].time + 3
             else:
                 assert fault.end <= faults[0].time + 4

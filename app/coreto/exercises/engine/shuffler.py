@@ -12,6 +12,7 @@ from random import Random
 from coreto.exercises.engine.cues import partner_of
 from coreto.exercises.planning.schedule import (
     COPY_DELAY_MIN,
+    DELAY_MIN,
     INSTANT,
     LATENCY_MAX,
     LINK_FAULT_SECONDS_MAX,
@@ -22,6 +23,7 @@ from coreto.exercises.planning.schedule import (
     Partition,
     Schedule,
 )
+from coreto.exercises.planning.strikes import Cue
 from coreto.exercises.trace import Report, Send, Step
 
 DOWNTIME = 0.002
@@ -66,7 +68,7 @@ class Shuffler:
             return
         partner = partner_of(step)
         is_reply = receivers == [partner]
-        unreachable = self._unreachable(step.node, receivers, partner)
+        unreachable = self._unreachable(receivers, partner)
         for receiver in receivers:
             self._disturb_link(step, receiver, is_reply=is_reply, is_lost=receiver in unreachable)
         restart_rate = rates.reply_restart if is_reply else rates.other_restart
@@ -77,10 +79,9 @@ class Shuffler:
             duration = round(random.uniform(LATENCY_MAX, PARTITION_SECONDS_MAX), 2)
             self._add(Partition(step.time + _AFTER_STEP, duration, side))
 
-    def _unreachable(self, sender: int, receivers: list[int], partner: int | None) -> list[int]:
-        if self._rates.bridge not in (None, sender):
-            return [receiver for receiver in receivers if receiver != self._rates.bridge]
-        if not self._rates.has_bare_majorities or len(receivers) == 1:
+    def _unreachable(self, receivers: list[int], partner: int | None) -> list[int]:
+        kind = Cue.INITIATIVE if partner is None else Cue.REACTION
+        if kind not in self._rates.narrowed or len(receivers) == 1:
             return []
         # The partner was in the previous majority, so leave it out of this one.
         order = sorted(receivers, key=lambda receiver: (receiver != partner, self._random.random()))
@@ -96,10 +97,15 @@ class Shuffler:
             self._add(LinkFault(step.time, INSTANT, LinkEffect.LOSE, step.node, receiver))
             return
         delay_rate = rates.reply_delay if is_reply else rates.other_delay
-        for effect, rate in ((LinkEffect.DELAY, delay_rate), (LinkEffect.DUPLICATE, rates.duplicate)):
-            if random.random() < rate:
-                delay = round(random.uniform(COPY_DELAY_MIN, rates.delay_max), 2)
-                self._add(LinkFault(step.time, INSTANT, effect, step.node, receiver, delay))
+        if random.random() < delay_rate:
+            self._add(LinkFault(step.time, INSTANT, LinkEffect.DELAY, step.node, receiver, self._pick_delay()))
+        if random.random() < rates.duplicate:
+            delay = random.choice((COPY_DELAY_MIN, self._pick_delay()))
+            self._add(LinkFault(step.time, INSTANT, LinkEffect.DUPLICATE, step.node, receiver, delay))
+
+    def _pick_delay(self) -> float:
+        # Clock synchronization relies on `DELAY_MIN` to tell a delayed message from a normal one.
+        return round(self._random.uniform(DELAY_MIN, self._rates.delay_max), 2)
 
     def _add(self, fault: Fault) -> None:
         self.faults.append(fault)

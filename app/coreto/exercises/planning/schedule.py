@@ -22,7 +22,7 @@ from itertools import product
 from random import Random
 from typing import Any, NamedTuple
 
-from coreto.exercises.planning.strikes import RESTART_HARMS, Harm, Strike
+from coreto.exercises.planning.strikes import RESTART_HARMS, Cue, Harm, Strike
 
 LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
 """Seconds that a message travels if no fault delays it."""
@@ -185,10 +185,8 @@ class Shuffle(NamedTuple):
     other_restart: float = 0.0
     """A *reply* is a handler that sends only to the node whose message it has just received."""
     delay_max: float = DELAY_MAX
-    bridge: int | None = None
-    """If set, only the links to and from this node work."""
-    has_bare_majorities: bool = False
-    """Whether each broadcast reaches only a bare majority."""
+    narrowed: tuple[Cue, ...] = ()
+    """The kinds of broadcast that reach only a bare majority."""
     last_report: int | None = None
     """The faults stop at the n-th handler that reports, and its node is muted. The others then carry on without
     hearing its result, so any damage shows as a contradiction."""

@@ -12,12 +12,12 @@ Changing what a seed generates here breaks the replay commands that earlier rele
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from dataclasses import replace
 from random import Random
 
 from coreto.exercises.planning.schedule import DELAY_MAX, LINK_FAULT_SECONDS_MAX, Schedule, Shuffle
-from coreto.exercises.planning.strikes import Harm
+from coreto.exercises.planning.strikes import Cue, Harm
 
 BUDGET_SHARE = 0.35
 """A seed's short runs may use this many steps for each step of its other runs."""
@@ -27,12 +27,12 @@ START_UP_STEPS = 20
 
 def with_shuffle(random: Random, schedule: Schedule, harms: Collection[Harm]) -> Schedule:
     """Turn a fault-free schedule into a short run that uses only the allowed `harms`."""
-    styles: list[Callable[[Random, Schedule], Shuffle]] = [_mixed]
+    styles = [_mixed]
     if Harm.OMIT in harms:
         styles.append(_shifting_majorities)
     if Harm.OMIT in harms and Harm.CRASH in harms:
-        styles.append(_restarting_bridge)
-    shuffle = _restricted(random.choice(styles)(random, schedule), harms)
+        styles.append(_forgetful_voters)
+    shuffle = _restricted(random.choice(styles)(random), harms)
     times = schedule.start_times
     start = min(times, default=0.0)
     if start == 0 and random.random() < 0.5:  # requests at 0 s may be only the set-up
@@ -45,7 +45,7 @@ def with_shuffle(random: Random, schedule: Schedule, harms: Collection[Harm]) ->
     )
 
 
-def _mixed(random: Random, _schedule: Schedule) -> Shuffle:
+def _mixed(random: Random) -> Shuffle:
     """Pick new rates for each run, often 0: frequent restarts would hide a bug that needs two complete rounds."""
     delay, restart = random.choice((0.2, 0.5)), random.choice((0.0, 0.05, 0.2))
     return Shuffle(
@@ -56,28 +56,28 @@ def _mixed(random: Random, _schedule: Schedule) -> Shuffle:
         other_delay=delay,
         reply_restart=restart,
         other_restart=restart,
-        delay_max=random.choice((0.1, 0.4, DELAY_MAX)),
+        delay_max=random.choice((0.4, 0.8, DELAY_MAX)),
         last_report=random.choice((None, None, 1, 2)),
     )
 
 
-def _shifting_majorities(random: Random, _schedule: Schedule) -> Shuffle:
+def _shifting_majorities(random: Random) -> Shuffle:
     """Let each phase of a round reach a different majority, while late replies let rounds overtake each other."""
     return Shuffle(
-        has_bare_majorities=True,
+        narrowed=(Cue.INITIATIVE, Cue.REACTION),
         reply_delay=0.6,
         delay_max=random.choice((0.4, 0.4, 0.8)),
         last_report=random.choice((1, 1, 1, 2)),
     )
 
 
-def _restarting_bridge(random: Random, schedule: Schedule) -> Shuffle:
-    """Make all quorums overlap in one node, and restart nodes right after they reply."""
+def _forgetful_voters(random: Random) -> Shuffle:
+    """Restart each node right after it replies. Bare majorities overlap in one node, so what it forgets matters."""
     return Shuffle(
-        bridge=random.choice(schedule.nodes),
-        reply_restart=0.8,
-        other_delay=0.6,
-        delay_max=0.1,
+        narrowed=(Cue.INITIATIVE,),
+        reply_restart=1.0,
+        other_delay=0.3,
+        delay_max=random.choice((0.4, 0.8)),
         last_report=1,
     )
 
