@@ -1,4 +1,4 @@
-"""An announced coordinator is a name, not a coordinator (protocol.md §2, "Two coordinators, two words")."""
+"""An announced coordinator is a name, not a coordinator (protocol.md §2, "Announced coordinators")."""
 
 from coreto.core.consensus.replica import Role
 from coreto.wire.publication import Announcement
