@@ -48,8 +48,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # A program needs the C library of the system that built it, or a newer one. Debian 12 has glibc 2.36.
-          - { system: ubuntu-24.04, container: "python:3.13-bookworm" }
+          # A program needs the C library of the system that built it, or a newer one. AlmaLinux 8 has glibc 2.28.
+          - { system: ubuntu-24.04, container: "almalinux:8" }
           - { system: windows-latest }
           - { system: macos-latest }
           - { system: macos-15-intel }
@@ -60,10 +60,17 @@ jobs:
       run:
         shell: bash
     steps:
+      - name: Install what the checkout and PyInstaller need
+        if: matrix.container
+        run: dnf install --assumeyes git binutils findutils procps-ng python3.12
       - uses: actions/checkout@v6
       - name: Let git read a checkout that belongs to the runner's user
         if: matrix.container
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v3 # build/find-python fetches Python 3.13 with it
+        if: matrix.container
+        with:
+          init-shell: none
       - uses: actions/setup-python@v6
         if: ${{ !matrix.container }}
         with:
