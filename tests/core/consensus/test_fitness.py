@@ -123,8 +123,8 @@ def test_recovered_voter_is_fit_after_six_seconds_and_ready_after_the_quiet_time
 
 def test_displayed_reason_outlasts_two_good_rounds_and_returns_with_a_relapse():
     rounds, no_proxy = Rounds(), UnfitReason("proxy")
-    steps = ((NO_PROXY, 5.5), (NO_PROXY, 0.5), (QUICK, 1), (QUICK, 0.5), (NO_PROXY, 0.5))
-    assert [rounds.run(*step).displayed_reason for step in steps] == [None, no_proxy, no_proxy, None, no_proxy]
+    steps = ((NO_PROXY, 5.5), (NO_PROXY, 0.5), (QUICK, 1), (QUICK, 0.5), (NO_PROXY, 0.5), (QUICK, 1.5))
+    assert [rounds.run(*step).displayed_reason for step in steps] == [None, no_proxy, no_proxy, None, no_proxy, None]
 
 
 def test_intermittent_fault_is_displayed_through_its_pauses_and_a_later_steady_one_is_not():

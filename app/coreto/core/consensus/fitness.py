@@ -171,7 +171,13 @@ class Fitness:
                 self._normal_seconds = reason.best_seconds
         self._debounce.on_round(seconds, now, is_bad=reason is not None)
         self.reason = (reason or self.reason) if self._debounce.is_lasting else None
-        self.displayed_reason = self.reason if self._debounce.is_displayed(now) else None
+        self.displayed_reason = self.reason if self._is_displayed(now) else None
+
+    def _is_displayed(self, now: float) -> bool:
+        """A lossy link is slow even between its bursts. But "does not reach" is false as soon as a link is back."""
+        if self.reason is not None and not self.reason.is_slowness:
+            return now < self._debounce.last_seen_at + DISPLAY_SECONDS
+        return self._debounce.is_displayed(now)
 
     def _continuing_reason(
         self, own: Vitals, peers: Collection[Vitals], delays: Mapping[str, float]
