@@ -49,7 +49,8 @@ def output_of(command, folder, typed=""):
     settings = {
         "PYTHONPATH": str(folder / "app"),
         "XDG_DATA_HOME": str(folder / "data"),
-        "CORETO_LANG": "en",
+        # An English prompt. CORETO_LANG would also switch the servers, which reply in Portuguese by default.
+        "LC_ALL": "C.UTF-8",
         "CORETO_BASE_PORT": str(free_base_port()),
     }
     return subprocess.run(
