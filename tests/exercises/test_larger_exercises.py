@@ -9,7 +9,7 @@ from coreto.exercises.explaining.counterexample import notes
 from coreto.exercises.judges.report_types import has_type
 from coreto.exercises.planning.schedule import ClientStart, Crash, Partition, Schedule
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
-from coreto.exercises.trace import FailureError, StepKind
+from coreto.exercises.trace import FailureError, Send, StepKind
 from coreto.texts import LANGUAGES
 from tests.support.exercises import ROOT, diagram_of, edited, task_search
 from tests.support.repetitions import repetitions
@@ -205,6 +205,27 @@ run.fail(str([(m.sender, m.receiver, m.time, m.size) for m in run.messages]), fa
     failed = task_search(BROADCAST, task_with(check_end=check)).inspect(schedule)
     assert failed.failure.sentence.endswith("[(1, 2, 1.0, 5)].")
     assert diagram_of(failed, BROADCAST)[1].startswith("!")
+
+
+@pytest.mark.parametrize(
+    ("faults", "shapes"),
+    [
+        (["losses"], set()),
+        (["long-partitions"], {(3, 3)}),
+        (["losses", "long-partitions"], {(3, 3), (1, 2), (2, 1), (1, 1), (2, 2)}),
+    ],
+)
+def test_long_cuts_are_one_way_or_single_link_only_in_a_level_with_losses(faults, shapes):
+    """A shape counts the senders and the receivers of the messages that are lost 29 s after the client starts."""
+    client = "for pause, node in (29, 1), (0, 2), (0, 3): yield pause, node, {'id': node}"
+    search = task_search(BROADCAST, task_with({"nodes": 3, "faults": faults}, client=client))
+    seen = set()
+    for schedule, run in runs_of(search, range(0, 80, 4)):
+        sends = [(step.node, action) for step in run.steps for action in step.actions if isinstance(action, Send)]
+        lost = [(sender, send.receiver) for sender, send in sends if send.is_lost]
+        if lost and not schedule.strikes:
+            seen.add(tuple(len(set(ends)) for ends in zip(*lost, strict=True)))
+    assert seen == shapes
 
 
 def test_broadcast_without_relays_fails_only_with_lossy_crashes():

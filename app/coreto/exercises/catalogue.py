@@ -6,7 +6,7 @@ A level is tested with many seeds. Each seed gives these runs, as far as the lev
 2. *Aimed* runs, whose faults wait until a node does something, such as winning an election (`strikes`).
 3. *Brief* runs: aimed runs that follow a hand-made plan against a rare bug (`brief_runs`).
 4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
-5. *Outages*: the blind run again, with a long partition or a lost minority (`outages`).
+5. *Outages*: the blind run again, with a long partition, a long loss or a lost minority (`outages`).
 6. *Short* runs, which search message orders until their step budget is spent (`short_runs`).
 
 A *source* is a function that draws faults, or a whole run, from a random generator. A *strike* is a group of faults in
@@ -37,7 +37,7 @@ from coreto.exercises.planning.brief_runs import (
     draw_torn_vote,
 )
 from coreto.exercises.planning.long_runs import draw_absence, draw_conversation
-from coreto.exercises.planning.outages import with_doomed_minority, with_long_partition
+from coreto.exercises.planning.outages import with_doomed_minority, with_long_loss, with_long_partition
 from coreto.exercises.planning.schedule import (
     AIMED_NODE_COUNTS,
     DEFAULT_CLUSTER,
@@ -260,6 +260,8 @@ def level_with(title: str, faults: Collection[str], cluster: Cluster = DEFAULT_C
         outages.append(Outage(with_long_partition, 4))
     if partitions in sources and "permanent-crashes" in faults:
         outages.append(Outage(with_doomed_minority, 10))
+    if "long-partitions" in faults and "losses" in faults:
+        outages.append(Outage(with_long_loss, 4))
     return Level(
         title,
         tuple(sources),
