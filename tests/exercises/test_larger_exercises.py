@@ -7,7 +7,7 @@ import pytest
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.explaining.counterexample import notes
 from coreto.exercises.judges.report_types import has_type
-from coreto.exercises.planning.schedule import ClientStart, Crash, Partition, Schedule
+from coreto.exercises.planning.schedule import ClientStart, Crash, LinkEffect, LinkFault, Partition, Schedule
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.trace import FailureError, Send, StepKind
 from coreto.texts import LANGUAGES
@@ -127,6 +127,7 @@ def test_failure_of_25_nodes_fits_80_columns_and_lists_few_nodes():
     [
         (None, (), 3.0, {"id": 7}),
         (5, (), 3.0, {"id": 7}),
+        (None, (Crash(1.75, 3, 1.0),), 3.0, {"id": 7}),
         (0.5, (), 2.5, None),
         (None, (Crash(1.75, 1, 1.0),), 2.25, None),
         (None, (Crash(0.0, 1, 3.0),), 2.25, None),
@@ -138,6 +139,12 @@ def test_client_resumes_at_the_answer_the_timeout_or_the_crash(timeout, faults, 
     run = simulate(search.solution, search.exercise.judge(Schedule(0, 3, faults, clients=(ClientStart(1, 0),))))
     requests = [(step.time, step.subject) for step in run.steps if step.is_client_request and step.node == 2]
     assert (requests, run.failure) == ([(time, {"got": answer})], None)
+
+
+@pytest.mark.parametrize("timeout", [0.5, 1.5], ids=["late answer", "unused timeout"])
+def test_client_is_not_resumed_by_its_previous_request(timeout):
+    client = f"yield 0, 1, {{'id': 1}}, {timeout}\nanswer = yield 0, 1, {{'id': 2}}\nassert answer.data == {{'id': 2}}"
+    assert task_search(ECHO, task_with(client=client)).test_seed(1, 0) is None
 
 
 def test_final_requests_reach_the_live_nodes_ten_seconds_after_everything_else():
@@ -193,6 +200,14 @@ def test_setup_is_fresh_at_each_start():
     task = task_with(["restarts"], "for node in nodes: yield 'setup', node, {'ids': [node]}")
     runs = list(runs_of(task_search(source, task), range(3)))
     assert any(step.kind is StepKind.RESTART for _schedule, run in runs for step in run.steps)
+
+
+def test_checks_see_the_direction_of_a_loss_and_no_messages_to_self():
+    source = edited(BROADCAST, {"in self.peers": "in [1, 2]"})
+    check = "run.fail(f'{sorted(run.faults[0].links)} {[m.receiver for m in run.messages]}')"
+    schedule = Schedule(0, 3, (LinkFault(0.5, 2.0, LinkEffect.LOSE, 1, None),), clients=(ClientStart(1.0, 0),))
+    failed = task_search(source, task_with(check_end=check)).inspect(schedule)
+    assert failed.failure.sentence.endswith("[(1, 2), (1, 3)] [2].")
 
 
 def test_checks_see_lost_messages_and_the_partition():
