@@ -438,3 +438,5 @@ class ClockFaults:
             # Computers that stayed awake already have the new time.
             if server in awake_servers and server.node is not None:
                 server.clock.adjust(SLEEP)
+                # Their clock round would have ended hours ago. It must not compare its old readings with the new time.
+                server.node.berkeley.pause_until(0.0)
