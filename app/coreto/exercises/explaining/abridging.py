@@ -2,7 +2,7 @@
 
 `causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
 *story*, the summary that `story` makes of it, with decisive events, this keeps the steps that the story mentions.
-Otherwise it leaves out what only repeats earlier steps.
+Otherwise it leaves out what only repeats earlier steps, but keeps the latest writes behind the evidence.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from coreto.exercises.trace import FAULT_KINDS, StepKind
 CAUSES_MAX = 2
 """How many messages are followed backwards from an important step: the one that it receives, and the one that caused
 that message."""
+WRITES_MAX = 3
+"""How many of a variable's latest writes are kept. A wrong write is often followed by correct ones before it shows."""
 LAST_STEPS = 12
 """A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
 
@@ -36,8 +38,12 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
         kept |= _senders([event.number for event in story if event.number and event.is_decisive], by_number)
     else:
         others = _without_repeated_rounds(steps, by_number)
-        # A round may repeat the lines of an earlier one and still be wrong, so keep the messages behind the evidence.
-        kept |= _senders([step.number for step in steps if step.is_evidence], by_number)
+        # A round may repeat the lines of an earlier one and still be wrong, so keep what produced the evidence.
+        evidence = [step.number for step in steps if step.is_evidence]
+        kept |= _senders(evidence, by_number)
+        last_evidence = evidence[-1:]
+        for number in {*last_evidence, *_senders(last_evidence, by_number)}:
+            kept |= _latest_writes(steps, by_number[number])
         if len(steps[0].nodes) > SMALL_CLUSTER_MAX:
             kept.update([step.number for step in steps if step.lost_receivers][:LOSSES_MAX])
             named_nodes = {step.node for step in steps if step.is_evidence}
@@ -48,6 +54,21 @@ def abridged(steps: Sequence[ToldStep], story: Sequence[ToldEvent]) -> list[Told
             others = [*last_changes.values(), *others[-LAST_STEPS:]]
         kept |= {step.number for step in others}
     return [step for step in steps if step.number in kept]
+
+
+def _latest_writes(steps: Sequence[ToldStep], reader: ToldStep) -> set[int]:
+    """Return the numbers of the last steps before `reader` that changed each variable or stored value of its node."""
+    writes: dict[str, list[int]] = {}
+    old_disk: dict[str, str] = {}
+    for step in steps:
+        if step.node != reader.node or step.number >= reader.number:
+            continue
+        disk = step.nodes[step.node - 1].disk if step.node and step.nodes else {}
+        stored_names = [name for name, text in disk.items() if old_disk.get(name) != text]
+        for name in {*step.changes, *stored_names}:
+            writes.setdefault(name, []).append(step.number)
+        old_disk = disk
+    return {number for numbers in writes.values() for number in numbers[-WRITES_MAX:]}
 
 
 def _senders(numbers: Iterable[int], by_number: Mapping[int, ToldStep]) -> set[int]:
