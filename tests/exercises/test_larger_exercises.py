@@ -277,3 +277,30 @@ def test_older_files_may_use_the_new_names_for_something_else():
 def test_report_type_checks_nested_values(kind, right, wrong):
     assert has_type(right, kind)
     assert not has_type(wrong, kind)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "passes"),
+    [
+        ("list[tuple[int, str]]", [(1, "a"), [2, "b"]], True),
+        ("list[tuple[int, str]]", [[1]], False),
+        ("list[tuple[int, str]]", [["a", 1]], False),
+        ("tuple[int, ...]", (1, 2, 3), True),
+        ("tuple[int, ...]", (1, "a"), False),
+    ],
+)
+def test_malformed_tuple_fails_the_solution_at_its_report(kind, value, passes):
+    task = edited(task_with(requests="yield 1, 1, {'id': 1}"), {'"id": int': f'"id": {kind}'})
+    failed = task_search(edited(ECHO, {"id=name": f"id={value}"}), task).test_level(1, range(1))
+    assert (failed and failed.run.failure.line) == (None if passes else 7)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_deadline_in_the_manual_fails_at_the_late_report(language):
+    page = (ROOT / f"docs/{language}/exercises/larger-exercises.md").read_text("utf-8")
+    check = next(block for block in page.split("```") if block.startswith("python\ndef check_report"))
+    task = task_with() + check.removeprefix("python")
+    assert task_search(ECHO, task).test_level(1, range(1)) is None
+    run = task_search(edited(ECHO, {", 1)": ", 3)"}), task).test_level(1, range(1)).run
+    assert not run.failure.is_late
+    assert [step.time for step in run.failure.evidence] == [1, 4]

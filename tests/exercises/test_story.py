@@ -6,7 +6,7 @@ from functools import cache
 import pytest
 
 from coreto.exercises.explaining.abridging import abridged
-from coreto.exercises.explaining.counterexample import ToldStep, tell, tell_story
+from coreto.exercises.explaining.counterexample import ToldEvent, ToldNode, ToldStep, tell, tell_story
 from coreto.exercises.explaining.drawing import draw, draw_story
 from coreto.exercises.explaining.story import story_of
 from tests.support.exercises import first_failure, solution_text
@@ -112,3 +112,21 @@ def test_rounds_that_pass_the_same_lines_appear_once_until_the_next_fault():
 
     steps = [*election(1), *election(4), *election(7, 31), step(10, "crash", []), *election(11), *election(14)]
     assert [kept.number for kept in abridged(steps, ())] == [1, 2, 3, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_latest_writes_behind_a_relayed_answer_are_drawn_even_if_their_lines_repeat(is_stored):
+    def server_step(number):
+        values = {"offset": str(min(number, 10))}
+        changes = values if number <= 10 and not is_stored else {}
+        nodes = [ToldNode(True, {}, values if is_stored else {}, [])]
+        return ToldStep(number, 0, "request", 1, "", None, None, changes, [], [], False, nodes, lines=[10])
+
+    answer = ToldStep(20, 0, "message", 2, "", 1, 19, {}, [], [], True, [], lines=[20])
+    steps = [*map(server_step, range(1, 20)), answer]
+    assert [kept.number for kept in abridged(steps, ())] == [1, 8, 9, 10, 19, 20]
+
+
+@pytest.mark.parametrize(("is_decisive", "heading"), [(True, "what happened"), (False, "the cause may be elsewhere")])
+def test_closing_table_says_when_it_lists_only_symptoms(is_decisive, heading):
+    assert heading in next(draw_story([ToldEvent(1, "7", "node 1 reports", is_decisive)], 80))

@@ -59,7 +59,9 @@ def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
     headings = _("step"), _("line")
     rows = [(event.number or "-", event.place, event.sentence) for event in story]
     place_width = max(map(len, (headings[1], *(event.place for event in story))))
-    for number, line, sentence in [(*headings, _("what happened")), *rows] if rows else ():
+    has_causes = any(event.is_decisive for event in story)
+    title = _("what happened") if has_causes else _("what the check saw (the cause may be elsewhere)")
+    for number, line, sentence in [(*headings, title), *rows] if rows else ():
         lead = f"{number:>{len(headings[0])}}  {line:>{place_width}}  "
         first, *others = wrap_text(sentence, _text_width(columns, len(lead)), "  ")
         yield lead + first

@@ -105,7 +105,7 @@ def _advice(error: BaseException, report: Report | None) -> str:
         return ""
     return _(
         "The latest report was {values}, from line {line} of the solution. To fail malformed reports, give REPORTS "
-        "exact types, such as list[int].",
+        "exact types, such as list[int] or list[tuple[str, int]].",
         values=excerpt(describe(report.result), SENTENCE_CHARACTERS_MAX),
         line=report.line,
     )

@@ -108,7 +108,8 @@ def _name(file: ExerciseFile, name: object) -> str:
 
 def _report_forms(file: ExerciseFile, forms: object) -> tuple[dict[str, type], ...]:
     if not isinstance(forms, list | tuple) or not forms or not all(map(_is_report_form, forms)):
-        names = ", ".join(kind.__name__ for kind in REPORT_TYPES) + ", list[int], dict[str, int], int | None"
+        names = ", ".join(kind.__name__ for kind in REPORT_TYPES)
+        names += ", list[int], tuple[str, int], dict[str, int], int | None"
         file.reject_form("REPORTS", _("The types are: {names}.", names=names))
     return tuple(forms)
 
