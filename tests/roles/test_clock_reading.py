@@ -14,7 +14,7 @@ class OneQuestion:
     """The sockets of a server that has received one question for its clock, at `arrived`."""
 
     peers = SimpleNamespace(read_disconnects=lambda _ready: ())
-    publisher = SimpleNamespace(reaches_proxy=lambda _now: True)
+    publisher = SimpleNamespace(reaches_proxy=lambda _now: True, unnoticed_seconds=0.0)
     sockets = ("port",)
 
     def __init__(self) -> None:
@@ -42,7 +42,7 @@ class Listening:
 
     def __init__(self) -> None:
         self.heard_at = 0.0
-        self.fitness_monitor = SimpleNamespace()
+        self.fitness_monitor = SimpleNamespace(proxy_outage=SimpleNamespace(on_link=lambda _now, **_state: None))
 
     def on_proxy_link(self, *, is_connected: bool) -> None:
         pass

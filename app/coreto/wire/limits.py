@@ -51,7 +51,7 @@ ACTIVE_MAX = 1_000
 """Maximum active users in a reply to `places`. If there are more, it has `active_partial`."""
 
 IGNORED_MAX = 100
-"""Maximum users that a browser ignores."""
+"""Maximum users whose messages `places` is sure to leave out. With more, its reply is `partial`."""
 
 LIST_ROWS_MAX = 100_000
 """Maximum names in one `users` or `channels` reply."""

@@ -17,8 +17,10 @@ from coreto.wire.limits import (
     HISTORY_OTHERS_MAX,
     HISTORY_ROWS_DEFAULT,
     HISTORY_ROWS_MAX,
+    IGNORED_MAX,
     LIST_ROWS_MAX,
     NAME_CHARACTERS,
+    PLACES_MAX,
     REQUEST_ID_CHARACTERS,
     SEARCH_PLACES_MAX,
 )
@@ -276,13 +278,14 @@ def _require_code(data: Data) -> None:
 
 
 def _read_places(data: Data) -> Places:
-    """The size of a frame limits the two lists."""
-    ignored = _list_or_empty(data, "ignored")
+    """Both lists are cut, so that the broker's frames stay small enough. One extra item shows that a list was long."""
+    ignored = _list_or_empty(data, "ignored")[: IGNORED_MAX + 1]
+    only = _list_or_empty(data, "only")[: PLACES_MAX + 1]
     return Places(
         _name(data, *_USER_KEYS),
         after=_natural_number(data, "after", 0) or 0,
         ignored=tuple(name for name in ignored if isinstance(name, str) and len(name) <= NAME_CHARACTERS),
-        only=tuple(_conversation({"place": conversation}) for conversation in _list_or_empty(data, "only")),
+        only=tuple(_conversation({"place": conversation}) for conversation in only),
         peers_after=_optional_name(data, "peers_after"),
     )
 

@@ -170,11 +170,13 @@ def test_conversation_stays_listed_behind_a_flood_that_does_not_count(size, plac
 
 
 @around(IGNORED_MAX)
-def test_all_ignored_users_are_left_out(size):
+def test_ignored_users_are_left_out_and_too_many_make_the_answer_partial(size):
     school = School()
     for user in school.others:
         school.say(user, f"@{user}")
-    assert len(school.compare(ignored=school.others[:size]).places) == len(school.others) - size
+    state = school.compare(ignored=school.others[:size])
+    assert len(state.places) == len(school.others) - size
+    assert state.partial == (size > IGNORED_MAX)
 
 
 @around(PLACES_MAX)

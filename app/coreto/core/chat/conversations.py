@@ -24,7 +24,7 @@ from coreto.core.chat.stored_messages import MessageLocation, author_of, load_me
 from coreto.core.chat.topics import find_channel, find_user
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key
-from coreto.wire.limits import ACTIVE_MAX, PLACES_MAX, UNREAD_MAX
+from coreto.wire.limits import ACTIVE_MAX, IGNORED_MAX, PLACES_MAX, UNREAD_MAX
 from coreto.wire.names import mentions
 from coreto.wire.services import Places
 
@@ -66,7 +66,8 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     reply["places"] = [row for row in rows if row["place"] in finder.positions or row["unread"] or "partial" in row]
     if omitted:
         reply["omitted"] = omitted
-    if finder.is_partial:
+    has_long_list = len(request.ignored) > IGNORED_MAX or len(request.only) > PLACES_MAX
+    if finder.is_partial or has_long_list:
         reply["partial"] = True
     return reply
 
