@@ -183,7 +183,8 @@ def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopp
     ],
 )
 def test_page_has_the_line_of_status_with_and_without_a_check(faults, report):
-    state = assess(observed(), Processes(0.0, position=1, **({"states": {}} | report)))
+    seen = observed(reaches_proxy=("s3", "proxy") not in report.get("cuts", ()))  # a server reports this cut itself
+    state = assess(seen, Processes(0.0, position=1, **({"states": {}} | report)))
     events = [*reign("s3", 1, 1.0), *faults]
     checked, recorded = folded(events, measurement_of(state, time=5.0)), folded(events)
     for language in LANGUAGES:
