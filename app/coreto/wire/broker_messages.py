@@ -83,6 +83,10 @@ class WorkItem(msgspec.Struct, frozen=True, array_like=True):
     copy: int = 0
     """The number of this copy of the request."""
 
+    def encoded_size(self) -> int:
+        """Return how many bytes this item adds to a `Work` message."""
+        return len(msgspec.msgpack.encode(self))
+
 
 class Work(BackendMessage, frozen=True, kw_only=True, tag="work"):
     """Requests for a server.

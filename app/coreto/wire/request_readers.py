@@ -278,7 +278,7 @@ def _require_code(data: Data) -> None:
 
 
 def _read_places(data: Data) -> Places:
-    """Both lists are cut, so that the broker's frames stay small enough. One extra item shows that a list was long."""
+    """Both lists are cut to their limits. One extra item shows that a list was long."""
     ignored = _list_or_empty(data, "ignored")[: IGNORED_MAX + 1]
     only = _list_or_empty(data, "only")[: PLACES_MAX + 1]
     return Places(

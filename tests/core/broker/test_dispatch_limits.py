@@ -45,17 +45,18 @@ def test_number_of_open_writes_is_limited(broker):
     [
         request("publish", user=LONGEST, channel=LONGEST, message="🙂" * (TEXT_BYTES // 4)),
         request("places", user=LONGEST, ignored=[LONGEST] * 1000),
+        request("search", user=LONGEST, text="hello", places=[LONGEST] * 400),
     ],
-    ids=["publish", "places"],
+    ids=["publish", "places", "search"],
 )
-def test_frame_full_of_the_longest_requests_is_small_enough_for_a_server(raw):
+def test_burst_of_the_longest_requests_is_sent_in_frames_that_a_server_accepts(raw):
     broker = opened_broker("a")
     assert read(raw).refusal is None
     for number in range(ITEMS_PER_FRAME):
         broker.machine.on_request(client(str(number)), raw, broker.now)
     broker.flush()
-    assert len(broker.frames[-1].items) == ITEMS_PER_FRAME
-    assert len(write_backend(broker.frames[-1])) < FRAME_BYTES_PEER
+    assert sum(len(frame.items) for frame in broker.frames) == ITEMS_PER_FRAME
+    assert max(len(write_backend(frame)) for frame in broker.frames) < FRAME_BYTES_PEER
 
 
 def test_waiting_reads_leave_room_for_other_requests():

@@ -37,7 +37,7 @@ from coreto.core.broker.unanswered import RequestCopy, UnansweredRequest
 from coreto.core.chat.replies import error_data, refusal_data
 from coreto.core.deadlines import Deadlines
 from coreto.core.effects import Effect, EffectMaker, Probe, ReplyTo, Report, Route, SendServer, make_effects
-from coreto.core.framing import ITEMS_PER_FRAME
+from coreto.core.framing import in_frames
 from coreto.core.lamport import Lamport
 from coreto.core.server.requests import DEFINITE_REFUSALS, FINAL_CODES, LOST_SESSION
 from coreto.core.settings import Settings
@@ -244,10 +244,9 @@ class Dispatch:
         """End the loop iteration, and return its effects in order. The caller must carry out each effect before it
         takes the next."""
         for (link, incarnation), items in self._outgoing.items():
-            for offset in range(0, len(items), ITEMS_PER_FRAME):
+            for frame in in_frames(items, WorkItem.encoded_size):
                 self._frames_sent += 1
-                frame_items = tuple(items[offset : offset + ITEMS_PER_FRAME])
-                work = Work(broker=self._name, number=self._frames_sent, incarnation=incarnation, items=frame_items)
+                work = Work(broker=self._name, number=self._frames_sent, incarnation=incarnation, items=tuple(frame))
                 self._send_to_server(link, work)
         self._outgoing.clear()
         effects, self._effects = self._effects, []
