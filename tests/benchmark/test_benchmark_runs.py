@@ -3,12 +3,15 @@
 import csv
 import io
 import json
+import time
 import xml.etree.ElementTree as ElementTree
+from types import SimpleNamespace
 
+import msgpack
 import pytest
 
 from coreto.benchmark import runs as course_module
-from coreto.benchmark.load import Sample
+from coreto.benchmark.load import Sample, read_answer
 from coreto.benchmark.runs import (
     Benchmark,
     ClusterOptions,
@@ -21,6 +24,7 @@ from coreto.benchmark.runs import (
     as_svg,
     measure,
 )
+from coreto.wire.log import Epoch
 
 STATE = MachineState(0.1, None, None, None)
 
@@ -96,3 +100,15 @@ def test_bar_of_each_valid_case_is_as_high_as_its_median():
 
 def test_plot_without_measurements_is_empty():
     ElementTree.fromstring(as_svg([]))
+
+
+@pytest.mark.parametrize("successor", [Epoch(8, "a"), Epoch(7, "c")], ids=["next counter", "same counter"])
+def test_failover_ends_with_the_first_write_of_the_successor(successor):
+    killed = Epoch(7, "b")
+    start = time.perf_counter()
+    answered = []
+    for seconds, epoch in enumerate([Epoch(7, "a"), killed, successor, successor], 1):
+        raw = msgpack.packb({"data": {"status": "OK", "epoch": epoch.counter, "epoch_id": epoch.replica}})
+        answered.append(read_answer(seconds, raw, start)._replace(moment=start + seconds))
+    gap = course_module._seconds_until_newer_epoch(SimpleNamespace(answered=answered), killed, start)
+    assert gap == pytest.approx(3)

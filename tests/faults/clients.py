@@ -147,7 +147,7 @@ class Person(threading.Thread):
             code=code,
             index=int(data.get("index", 0)),
             seq=int(data.get("seq", 0)),
-            epoch=int(data.get("epoch", 0)),
+            epoch=(int(data.get("epoch", 0)), data.get("epoch_id", "")),
             plain=asker.plain,
         )
         self._remember(operation)

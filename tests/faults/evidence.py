@@ -40,7 +40,7 @@ class Operation(msgspec.Struct, frozen=True, omit_defaults=True):
     """`ok`, an error code of the protocol, or `silence` if there was no answer."""
     index: int = 0
     seq: int = 0
-    epoch: int = 0
+    epoch: tuple[int, str] = (0, "")
     plain: bool = False
     """Whether it was sent from a plain REQ socket, without an id."""
     level: str = ""

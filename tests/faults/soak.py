@@ -252,9 +252,9 @@ class Soak:
         return list(_first_newer(ends, strikes))
 
 
-def _first_newer(ends: list[tuple[float, int]], strikes: list[float]) -> list[float]:
+def _first_newer(ends: list[tuple[float, tuple[int, str]]], strikes: list[float]) -> list[float]:
     found: list[float] = []
-    position, epoch = 0, 0
+    position, epoch = 0, (0, "")
     for strike in sorted(strikes):
         while position < len(ends) and ends[position][0] <= strike:
             epoch = max(epoch, ends[position][1])

@@ -45,7 +45,7 @@ def good():
     state = State(6, {"geral": [(1, 3), (2, 4), (3, 6)]}, topics)
     return Evidence(
         operations=[
-            Operation("w1", Content("login", "ana", "", ""), 0.0, 0.5, "ok", 2, epoch=1),
+            Operation("w1", Content("login", "ana", "", ""), 0.0, 0.5, "ok", 2, epoch=(1, "")),
             wrote("a", 3, 1, 1.0),
             wrote("b", 4, 2, 3.0),
             read(4, ROWS[:2], 4.5),

@@ -65,7 +65,9 @@ class Roster:
     def coordinator(self) -> str:
         """Return the established coordinator of the newest epoch, empty if there is none."""
         claims = [
-            (status["epoch"], name) for name, status in self.statuses().items() if status.get("role") == "coordinator"
+            ((status["epoch"], status["epoch_id"]), name)
+            for name, status in self.statuses().items()
+            if status.get("role") == "coordinator"
         ]
         return max(claims)[1] if claims else ""
 

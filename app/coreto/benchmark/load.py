@@ -36,6 +36,7 @@ from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import PUBLICATIONS_QUEUE, Context, Socket, make_context, receive_all, send
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
+from coreto.wire.log import Epoch
 from coreto.wire.publication import read_publication
 
 WAIT_MS = 100
@@ -63,6 +64,11 @@ class SuccessfulRequest(NamedTuple):
     at: int
     """The log index of the message."""
     epoch: int
+    epoch_id: str = ""
+
+    def is_newer_than(self, epoch: Epoch) -> bool:
+        """Whether the reply came from a later epoch. Comparing counters isn't enough: a successor can reuse one."""
+        return Epoch(self.epoch, self.epoch_id) > epoch
 
 
 class _Data(msgspec.Struct):
@@ -72,6 +78,7 @@ class _Data(msgspec.Struct):
     id: str = ""
     index: int = 0
     epoch: int = 0
+    epoch_id: str = ""
 
 
 class _Reply(msgspec.Struct):
@@ -231,7 +238,7 @@ def read_answer(number: int, raw: bytes, sent: float) -> SuccessfulRequest | str
     now = time.perf_counter()
     data = _reply.decode(raw).data
     if data.status in ("OK", "sucesso"):
-        return SuccessfulRequest(number, now, now - sent, data.id, data.index, data.epoch)
+        return SuccessfulRequest(number, now, now - sent, data.id, data.index, data.epoch, data.epoch_id)
     return data.code
 
 

@@ -48,6 +48,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.texts import _
 from coreto.views.picture.series import axis_for, write_number
 from coreto.views.picture.svg import LARGE, SMALL, Line, Rectangle, Shape, Sheet, Text, write_svg
+from coreto.wire.log import Epoch
 
 Work = Literal["publish", "fanout", "history", "failover", "startup", "memory"]
 WORKS: tuple[Work, ...] = get_args(Work)
@@ -465,23 +466,23 @@ def _running(load: LoadGenerator) -> Iterator[None]:
         thread.close(None)
 
 
-def _wait_for_coordinator(client: Client) -> tuple[str, int]:
+def _wait_for_coordinator(client: Client) -> tuple[str, Epoch]:
     """Wait until the cluster has a coordinator (its elected leader); return its name and its epoch (its term)."""
     deadline = time.perf_counter() + FAILOVER_SECONDS
     while time.perf_counter() < deadline:
         status = client.status()
         if status["coordinator"]:
-            return str(status["coordinator"]), int(status["epoch"])
+            return str(status["coordinator"]), Epoch(status["epoch"], status["epoch_id"])
         cancellation.sleep(POLL_SECONDS)
     raise TimeoutError(_("No coordinator was elected within {seconds} s.", seconds=int(FAILOVER_SECONDS)))
 
 
-def _seconds_until_newer_epoch(load: LoadGenerator, epoch: int, start_time: float) -> float:
+def _seconds_until_newer_epoch(load: LoadGenerator, epoch: Epoch, start_time: float) -> float:
     seen = 0
     while time.perf_counter() < start_time + FAILOVER_SECONDS:
         answered = load.answered[seen:]
         seen += len(answered)
-        newer = next((request.moment for request in answered if request.epoch > epoch), None)
+        newer = next((request.moment for request in answered if request.is_newer_than(epoch)), None)
         if newer is not None:
             return newer - start_time
         cancellation.sleep(POLL_SECONDS)

@@ -19,6 +19,7 @@ from itertools import takewhile
 from typing import TypeVar
 
 from coreto.client.client import Client
+from coreto.wire.log import Epoch
 from scripts.measuring.flood import CHANNEL, USER, Flood
 from scripts.measuring.inside import AllInOne
 from scripts.measuring.steps import a_village, wait_for_coordinator
@@ -31,9 +32,9 @@ TRIAL_SECONDS = 30.0
 V = TypeVar("V", CrashableCluster, AllInOne)
 
 
-def first_newer(writer: Flood, epoch: int) -> float | None:
+def first_newer(writer: Flood, epoch: Epoch) -> float | None:
     """Return the time of the first success in a newer epoch."""
-    newer = takewhile(lambda success: success.epoch > epoch, reversed(writer.answered))
+    newer = takewhile(lambda success: success.is_newer_than(epoch), reversed(writer.answered))
     return min((success.moment for success in newer), default=None)
 
 
@@ -62,7 +63,8 @@ WAYS: dict[str, Callable[[CrashableCluster, str], Callable[[], None]]] = {"kille
 def trial(village: V, writer: Flood, lose: Callable[[V, str], Callable[[], None]]) -> float:
     """Kill or pause the coordinator once; return the seconds to the next acknowledged write."""
     name = wait_for_coordinator(village)
-    epoch = village.statuses()[name]["epoch"]
+    status = village.statuses()[name]
+    epoch = Epoch(status["epoch"], status["epoch_id"])
     began = time.monotonic()
     bring_back = lose(village, name)
     try:

@@ -297,12 +297,12 @@ def hold_election_without_need(cluster: ObservedCluster, server: str) -> None:
 
 
 def hold_election_without_coordinator(cluster: ObservedCluster) -> None:
-    former_epoch = cluster.ask(FOLLOWER, "status")["epoch"]
+    before = cluster.ask(FOLLOWER, "status")
     cluster.run("/kill coordinator")
     wait_until_down(cluster, COORDINATOR)
     wait_until(lambda: cluster.run("/hold-election s1")["facts"]["coordinator"] != COORDINATOR, "another coordinator")
     status = cluster.ask("s1", "status")
-    assert status["epoch"] > former_epoch
+    assert (status["epoch"], status["epoch_id"]) > (before["epoch"], before["epoch_id"])
     assert status["coordinator"] in ("s1", FOLLOWER)
 
 

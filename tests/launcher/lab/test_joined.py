@@ -117,7 +117,7 @@ def test_coordinator_on_another_machine_is_killed_and_started_again(room):
     former = coordinator(room)
     room.control.ask(Kill(former.name))
     assert room.states()[former.name] == "killed"
-    wait_until(lambda: coordinator(room).epoch > former.epoch, "another server took over")
+    wait_until(lambda: coordinator(room).name != former.name, "another server took over")
     assert last(room, RoleEnded, name=former.name).reason == "killed"
     room.control.ask(Restart(former.name))
     assert room.states()[former.name] == "running"
