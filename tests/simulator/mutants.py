@@ -49,7 +49,7 @@ FOUND_BY = {
     "everybody reads behind what anybody was shown": (3, range(3)),
     "who lives knows where to join": (3, range(33, 35)),
     "who moved says where it is": (3, range(3)),
-    "liars left out of the average": (3, range(2, 12)),
+    "liars left out of the average": (3, range(4, 14)),
     "adjustments to each server": (3, range(3)),
     "wall clock followed": (3, range(3)),
     "a retry keeps its id at another entrance": (3, range(11, 40)),

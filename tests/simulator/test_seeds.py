@@ -13,10 +13,10 @@ SEEDS = {3: sorted({*range(repetitions(8)), 22, 197}), 5: range(1000, 1000 + max
 the broker, as few do in the first eight. In seed 197 the computers go to sleep during a clock round."""
 OPERATIONS_MIN = 200
 """The median run must have at least this many client operations."""
-DEAR_SEEDS = {3: (0, 2, 5, 6, 22, 197), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
+SLOW_SEEDS = {3: (0, 2, 5, 6, 22, 197), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
 FURTHER = nightly_unless_repeated("a long run; CI has short ones with three and with five servers")
 RUNS = [
-    pytest.param(servers, seed, marks=FURTHER if seed in DEAR_SEEDS[servers] else ())
+    pytest.param(servers, seed, marks=FURTHER if seed in SLOW_SEEDS[servers] else ())
     for servers in SEEDS
     for seed in SEEDS[servers]
 ]

@@ -1,4 +1,4 @@
-"""Measures what each test costs, names the dearest files after a run, and with `--costs FILE` saves every figure.
+"""Measures what each test costs, names the slowest files after a run, and with `--costs FILE` saves every figure.
 
 Processor time includes that of the children that have ended. So a cluster that a file shares is charged to the last
 test that uses it, and containers to nobody.

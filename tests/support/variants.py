@@ -1,4 +1,4 @@
-"""Leaves the dear cases of a parametrized test to the nightly run, while CI keeps the others."""
+"""Leaves the slow cases of a parametrized test to the nightly run, while CI keeps the others."""
 
 import pytest
 

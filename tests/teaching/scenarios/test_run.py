@@ -105,7 +105,7 @@ def split_and_killed():
     "name",
     marked(
         names(),
-        pytest.mark.nightly("the three dearest scenarios; CI runs the others"),
+        pytest.mark.nightly("the three slowest scenarios; CI runs the others"),
         only=["highest-returns", "duplicate-requests", "slow-coordinator"],
     ),
 )
