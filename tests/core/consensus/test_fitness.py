@@ -30,7 +30,11 @@ CASES = {
     "the quick peer has no broker": (SLOW, [NO_BROKER], None),
     "dead broker": (NO_BROKER, [NO_BROKER], None),
     "one lacks the broker, the other the proxy": (NO_BROKER, [NO_PROXY], None),
-    "the peer waits for our disk": (voter(0.7, own_seconds=0.6), [SLOW], UnfitReason("disk", 0.6, 0.0)),
+    "the peer waits for our disk": (
+        voter(0.7, own_seconds=0.6),
+        [voter(0.6, own_seconds=0.02)],
+        UnfitReason("disk", 0.6, 0.02),
+    ),
     "we wait for the peer's disk": (SLOW, [voter(0.6, own_seconds=0.6)], None),
     "far slower than the quickest": (SLOW, [voter(0.5), QUICK], UnfitReason("disk", 0.6, 0.01)),
     "just beyond the difference": (voter(0.17), [QUICK], UnfitReason("disk", 0.17, 0.01)),
@@ -147,6 +151,7 @@ def test_speed_between_the_margins_keeps_either_verdict():
     assert not rounds.run(voter(0.13), 20).is_unfit
     rounds.run(SLOW, 6)
     assert rounds.run(voter(0.13), 20).is_unfit
+    assert rounds.run(voter(0.13, slowest_part="links"), 0.5).reason == UnfitReason("links", 0.13, 0.01)
 
 
 @pytest.mark.parametrize("own", [voter(0.6, own_seconds=0.6), NO_PROXY, NO_BROKER])
