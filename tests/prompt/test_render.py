@@ -332,3 +332,9 @@ def test_quoted_text_that_poses_as_a_command_cannot_forge_a_message():
 def test_line_of_a_report_continues_below_its_text_and_a_pipe_gets_it_whole(line, lines):
     assert fit_line(line, 40) == lines
     assert fit_line(line, 0) == [line]
+
+
+@pytest.mark.parametrize("start", ["✓ P9  ", "✓ P10 ", "  C12 "])
+def test_checker_rule_continues_below_its_title_whatever_its_number(start):
+    lines = fit_line(start + "Logins and channels are stored on disk", 40)
+    assert lines == [start + "Logins and channels are stored on", "      disk"]

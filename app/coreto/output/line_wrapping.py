@@ -69,8 +69,8 @@ _LINK_OR_PATH = re.compile(
 )
 _ROW_START = re.compile(r".*\S  +(?=\S)")
 """All of a row before its last column. Two or more spaces separate columns."""
-_ITEM_START = re.compile(r" *(?:(?:[^\w`/ ]|\d+[.)]) )?")
-"""The indentation of a line, and the bullet or number of a list item, if it has one."""
+_ITEM_START = re.compile(r" *(?:(?:[^\w`/ ]|\d+[.)]) )?(?:(?<= )[A-Z]\d+ )?")
+"""The indentation of a line, and any bullet, list number or checker rule (P10) that follows it."""
 
 
 def wrap_text(text: str, max_width: int, indent: str = "") -> Iterator[str]:
