@@ -26,6 +26,8 @@ OF_NAMES = (
     "the sender is warned",
 )
 """Only these rules need the clients that compete for names."""
+OF_SLOW_LINKS = ("R1 no copy of what is on its way", "R3 messages fit the link")
+"""These rules matter only with limited bandwidth, which few seeds have. The search skips the others."""
 FOUND_BY = {
     "D1 for acks": (3, range(1)),
     "epoch without id": (3, range(3, 40)),
@@ -42,10 +44,11 @@ FOUND_BY = {
     "protecting a name is a decision": (3, range(6, 46)),
     "private messages stay with their owner": (3, range(2, 40)),
     "an admitted device gets no earlier messages": (3, range(6, 40)),
+    "contested requests are not admitted": (3, range(2, 40)),
     "an earlier code takes the name back": (3, range(6, 40)),
     "the sender is warned": (3, range(25, 65)),
     "read positions never fall": (3, range(3)),
-    "no read before the start is known": (3, range(48, 88)),
+    "no read before the start is known": (3, range(51, 88)),
     "everybody reads behind what anybody was shown": (3, range(3)),
     "who lives knows where to join": (3, range(33, 35)),
     "who moved says where it is": (3, range(3)),
@@ -53,8 +56,8 @@ FOUND_BY = {
     "adjustments to each server": (3, range(3)),
     "wall clock followed": (3, range(3)),
     "a retry keeps its id at another entrance": (3, range(11, 40)),
-    "R1 no copy of what is on its way": (3, range(55, 56)),
-    "R3 messages fit the link": (3, range(55, 95)),
+    "R1 no copy of what is on its way": (3, range(55, 400)),
+    "R3 messages fit the link": (3, range(49, 400)),
     "M1 a new server asks again": (3, range(23, 60)),
 }
 """For each rule, the number of servers and the seeds; the first seed with a violation is enough."""

@@ -7,7 +7,7 @@ from coreto.simulator.fault_profile import draw_profile
 from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.run import Simulation
 from coreto.simulator.virtual_time import Scheduler
-from tests.simulator.mutants import FOUND_BY, OF_NAMES
+from tests.simulator.mutants import FOUND_BY, OF_NAMES, OF_SLOW_LINKS
 from tests.support.variants import marked
 
 FURTHER_RULE = pytest.mark.nightly("its run takes seconds; CI removes a rule of each kind")
@@ -19,8 +19,11 @@ IN_CI = (
 )
 
 
-def violation(seed, servers, *, has_names):
+def violation(seed, servers, rule):
     drawn = draw_profile(Scheduler(seed).stream("profile"))
+    if rule in OF_SLOW_LINKS and not drawn.bandwidth:
+        return ""
+    has_names = rule in OF_NAMES
     profile = msgspec.structs.replace(drawn, has_names=has_names, clock_step=0.0)  # `FOUND_BY` is for exact clocks
     return Simulation(seed, servers, profile=profile).violation()
 
@@ -29,7 +32,7 @@ def violation(seed, servers, *, has_names):
 def test_simulator_finds_a_violation_when_a_protocol_rule_is_removed(rule, record_property):
     servers, seeds = FOUND_BY[rule]
     with without(rule):
-        found = next((seed for seed in seeds if violation(seed, servers, has_names=rule in OF_NAMES)), None)
+        found = next((seed for seed in seeds if violation(seed, servers, rule)), None)
     assert found is not None
     if found > seeds.start + 1:  # each seed before it costs a second or two
         record_property(rule, f"begin its seeds in FOUND_BY at {found}")
