@@ -118,6 +118,8 @@ def test_coordinator_on_another_machine_is_killed_and_started_again(room):
     room.control.ask(Kill(former.name))
     assert room.states()[former.name] == "killed"
     wait_until(lambda: coordinator(room).name != former.name, "another server took over")
+    successor = coordinator(room)
+    assert (successor.epoch, successor.epoch_id) > (former.epoch, former.epoch_id)
     assert last(room, RoleEnded, name=former.name).reason == "killed"
     room.control.ask(Restart(former.name))
     assert room.states()[former.name] == "running"
