@@ -7,12 +7,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.core.effects import Persist, RepairWrite
+from coreto.core.effects import Persist, RepairWrite, TruncateFrom
 from coreto.core.interfaces import DamagedRange, DamageError
 from coreto.store.damage import chain_before
 from coreto.store.log import LOG_SCHEMA, SCRUB_BYTES, TAIL_ROWS, StoredLog
 from coreto.store.server import ServerStore
-from coreto.wire.log import Batch
+from coreto.wire.log import Batch, Epoch, chain_at, make_batch
 from tests.support.logs import after, batches, bootstrapped_store, config_entry, entry, logged
 
 COLUMNS = ["count", "counter", "replica", "chain", "checksum", "has_config", "body"]
@@ -334,3 +334,14 @@ def test_repairing_all_ranges_restores_any_damaged_log(sizes, hits):
         disk.log.write((), tuple(mend(disk, damaged.first, damaged.last) for damaged in found))
         assert disk.log.damages() == ()
         assert texts(disk.log) == numbered(sum(sizes))
+
+
+@pytest.mark.parametrize("index", [2, 4, 5, 7])
+def test_repair_that_ends_the_log_early_removes_the_damaged_tail(make, index):
+    disk = make(3, 3, 3)
+    disk.spoil(7)
+    previous = disk.log.batch_at(index - 1)
+    chain = chain_at(previous, index - 1, chain_before(previous))
+    committed = make_batch(index, Epoch(9, "c"), previous.entries()[:1], chain)
+    disk.log.write([TruncateFrom(index + 1)], [RepairWrite(index, index, (committed,))])
+    assert (disk.log.damages(), disk.log.last_batch()) == ((), committed)

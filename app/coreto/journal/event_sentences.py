@@ -100,7 +100,7 @@ INVARIANTS = {
     "I10": N_("an uncommitted message was published"),
     "I11": N_("more than one voter was added or removed at the same time"),
     "I12": N_("servers have different states after applying the same log"),
-    "I13": N_("the Lamport values in the log do not increase"),
+    "I13": N_("the epochs or Lamport timestamps in the log are out of order"),
 }
 """Sentences for violations of the invariants in replication.md §13. For one without, its code is shown instead."""
 

@@ -254,6 +254,9 @@ class Checkers:
             chain = self._chains.setdefault((change.last, change.epoch), change.chain)
             if chain != change.chain:
                 self._fail("I3", f"{disk.name} has another log before {change.last} of {change.epoch}")
+            previous_batch = disk.written_at(change.first - 1)
+            if previous_batch is not None and previous_batch.epoch > change.epoch:
+                self._fail("I13", f"the epoch decreases at entry {change.first} of {disk.name}")
             self._check_configs(disk, change)
             return
         # A truncation removes no committed entry.

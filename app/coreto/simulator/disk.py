@@ -160,6 +160,7 @@ class Disk:
         duplicate = Disk(self.name, self.replica, self.cluster, self.initial_config)
         duplicate.incarnation = self.incarnation
         duplicate.batches = list(self.batches)
+        duplicate._configs = list(self._configs)
         duplicate.meta = dict(self.meta)
         duplicate.damaged = dict(self.damaged)
         duplicate.tables.update({name: table.copy() for name, table in self.tables.items()})
@@ -230,6 +231,7 @@ class Disk:
 
     def _repair(self, repair: RepairWrite) -> None:
         """Replace the damaged batches in the repair's range with the batches that a peer has sent."""
+        self._split_batch_at(repair.first)
         position = self._position_of(repair.first)
         replaced_batches = [batch for batch in self.batches if repair.first <= batch.first <= repair.last]
         for batch in repair.batches:
@@ -242,6 +244,13 @@ class Disk:
         for batch in replaced_batches:
             self.damaged.pop(batch.first, None)
         self.damaged.update({batch.first: False for batch in remainder})
+
+    def _split_batch_at(self, index: int) -> None:
+        position = self._position_of(index)
+        batch = self.batches[position]
+        if batch.first < index <= batch.last:
+            head = slice_batch(batch, batch.first, index - 1, self.chain_before(batch))
+            self.batches[position : position + 1] = [head, slice_batch(batch, index, batch.last, head.chain)]
 
     def _damaged_remainder(self, batch: Batch, repair: RepairWrite) -> Batch:
         """Return the entries that follow the repaired range in a damaged batch. They are still damaged."""

@@ -154,6 +154,12 @@ def _repair_with_anything(original: Any, repair: Repair, batches: Sequence[Batch
     return bool(original(repair, batches, 1 << 60))
 
 
+# Wait for copies of damaged entries even if they can never be committed.
+replace("D5 a dead tail is dropped", Repair, "_detect_dead_tail", lambda self, reply: False)
+# Store repaired entries without promising their epoch.
+replace("D5 a repair promises its epoch", Repair, "_promise_epoch_of_entries", lambda self: None)
+# Acknowledge entries before any server has checked our disk.
+replace("D6 HELLO before APPEND", Node, "_may_follow", lambda self, coordinator: True)
 # Accept every HELLO, even from a server with an old disk.
 replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, remembered: False)
 
@@ -325,6 +331,12 @@ replace("C3 check-quorum", CheckQuorum, "has_quorum", lambda self, now: True)
 replace("linear reads by ReadIndex", Replica, "is_read_confirmed", lambda self, read_seq: self.is_coordinating)
 # Ignore differences between the states of servers.
 replace("states are compared", StateHashes, "contradicts", lambda self, mark: False)
+
+
+@instead("M1 reads wait for no learner", Replica, "is_read_confirmed")
+def _wait_for_any_peer(_original: Any, replica: Replica, read_seq: int) -> bool:
+    state = replica.coordinator_state
+    return state is not None and (not state.has_peers or state.quorum_acked_seq > read_seq)
 
 
 # Slow links.

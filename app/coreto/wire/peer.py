@@ -184,6 +184,8 @@ class RepairReply(PeerMessage, frozen=True, kw_only=True, tag="mend_give"):
 
     batches: tuple[Batch, ...]
     commit: int
+    commit_epoch: Epoch | None = None
+    """The epoch of the entry at `commit`. Releases before 0.12 omit it."""
 
 
 class Append(PeerMessage, frozen=True, kw_only=True, tag="append"):

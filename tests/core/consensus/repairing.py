@@ -46,6 +46,7 @@ def damaged(batches: Sequence[Batch], *firsts: int, header: bool = True) -> Disk
     """The disk of `b` with these batches; those that begin at `firsts` are damaged."""
     disk = Disk("b", replica("b"), CLUSTER, config_of(VOTERS))
     disk.batches = list(batches)
+    disk.meta["promised"] = tuple(batches[-1].epoch)
     disk.damaged = dict.fromkeys(firsts, header)
     return disk
 

@@ -8,7 +8,18 @@ from coreto.core.consensus.replica import Role
 from coreto.core.server.handshake import HELLO_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
-from coreto.wire.peer import Append, AppendAccepted, Hello, HelloReply, Prepare, PreVote, PreVoteReply, Promise
+from coreto.wire.peer import (
+    Append,
+    AppendAccepted,
+    HandoverRequest,
+    Hello,
+    HelloReply,
+    Prepare,
+    PreVote,
+    PreVoteReply,
+    Promise,
+    TimeoutNow,
+)
 from tests.core.consensus.server_group import ServerGroup
 from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login, promise, request, stand
 
@@ -48,6 +59,7 @@ def test_started_server_sends_hello_to_every_other_voter(b):
 
 
 def test_hello_contains_the_state_of_the_disk_at_startup(b):
+    b.hear(answer("c", life_of(b)))
     b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), counter=4))
     b.start()
     b.turn()
@@ -115,10 +127,25 @@ def test_server_answers_election_messages_even_before_its_hello_is_accepted(b):
     assert [(message.eligible, message.rank) for _, message in b.said(PreVoteReply)] == [(True, 2), (True, 2)]
 
 
-def test_server_copies_the_log_before_its_hello_is_accepted(b):
-    """An ACK is not a vote: it reports the content of the disk."""
-    b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
-    assert [message.match for _, message in b.said(AppendAccepted)] == [1]
+@pytest.mark.parametrize("is_accepted", [True, False])
+def test_append_waits_until_the_coordinator_has_accepted_the_hello(is_accepted):
+    server = Server("b", "abcde", rank=2, greeted=False)
+    life = life_of(server)
+    server.hear(answer("a", life), append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
+    assert (server.said(AppendAccepted), server.disk.batches, hellos(server)) == ([], [], ["c"])
+    server.hear(answer("c", life, known=is_accepted))
+    assert [message.match for _, message in server.said(AppendAccepted)] == ([1] if is_accepted else [])
+
+
+def test_server_accepted_only_by_the_coordinator_follows_but_does_not_take_over():
+    server = Server("b", "abcde", rank=2, greeted=False)
+    server.hear(answer("c", life_of(server)))
+    for _ in range(round(1.5 * DEFAULTS.stable / 0.1)):
+        server.hear(append())
+        server.turn(0.1)
+    server.hear(from_peer("c", TimeoutNow(epoch=epoch(1, "c"))))
+    assert server.said(AppendAccepted)
+    assert (server.said(HandoverRequest), server.said(Prepare)) == ([], [])
 
 
 def test_server_does_not_call_an_election_if_only_one_of_four_peers_accepts_its_hello():

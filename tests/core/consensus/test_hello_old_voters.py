@@ -71,7 +71,7 @@ def change_voters(server, names):
 
 def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_majority():
     c = Server("c", "ab", rank=3, greeted=False)
-    accepted(c, "b")
+    accepted(c, "a")
     change_voters(c, "abc")
     c.wait(3.0)
     assert {to for to, _ in c.said(PreVote)} == {"a", "b"}
@@ -83,8 +83,10 @@ def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_ma
     ids=["majority of a better log", "half of a better log", "majority of an equal log"],
 )
 def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, promises):
-    b = Server("b", "abc", rank=2, greeted=False)
+    b = Server("b", "abc", rank=2)
     change_voters(b, "ab")
+    b.greeted = False
+    b.start()
     accepted(b, "c", last=last, config=config_of(voters))
     b.wait(1.0)
     b.hear(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))

@@ -152,7 +152,16 @@ def test_replaced_log_does_not_look_like_an_older_copy(given, is_newer):
     patient.sync()
     after = disk.meta["promised"]
     assert (after > tuple(promised)) is is_newer
-    assert after < (promised.counter, promised.replica + "a"), "older than the epoch that replaced the entries"
+    assert after == given.epoch, "it can still follow the coordinator that wrote the entries"
+
+
+def test_shortened_log_gets_a_newer_promise_even_if_its_epoch_was_promised_already():
+    disk = damaged(LOG, 5)
+    disk.meta["promised"] = tuple(OTHER.epoch)
+    patient = Patient(disk)
+    patient.hear(give(OTHER, commit=8))
+    patient.sync()
+    assert OTHER.epoch < disk.meta["promised"] < epoch(2, "ca")
 
 
 THEIRS = rows(epoch(2, "c"), 4, 2, first=5, chain=FIRST.chain, text="w")
@@ -195,12 +204,16 @@ def test_different_uncommitted_entries_of_a_peer_do_not_replace_ours():
     assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 9, 12))
 
 
-def test_repair_never_replaces_committed_entries():
+@pytest.mark.parametrize("commit", [5, 8])
+def test_repair_never_replaces_committed_entries(commit):
     disk = damaged(LOG, 9)
-    disk.meta["commit"] = (5,)
+    disk.meta["commit"] = (commit,)
     patient = Patient(disk)
-    patient.hear(give(THEIRS[1], commit=10))
-    assert (patient.unsynced, patient.ask_again()[0]) == ([], ("a", 9, 12))
+    theirs = divided([FIRST, *THEIRS], 1)
+    for first in (9, 6, 5):
+        patient.hear(give(*theirs[first - 1 : 10], commit=10))
+    assert patient.unsynced == []
+    assert min(first for _peer, first, _last in patient.asked()) == commit + 1
 
 
 def test_repair_is_done_when_entries_of_a_peer_have_replaced_all_damaged_entries():

@@ -42,7 +42,8 @@ class Peer:
 
     def answer(self, first: int, upto: int) -> RepairReply:
         batches = self._log.read_range(first - 1, min(upto, self._log.last.index))
-        return give(*batches, commit=self.commit, name=self.name)
+        reply = give(*batches, commit=self.commit, name=self.name)
+        return msgspec.structs.replace(reply, commit_epoch=self._log.position_at(self.commit).epoch)
 
 
 def mend(patient: Patient, peers: list[Peer], lost: set[int]) -> None:
@@ -121,13 +122,27 @@ def test_repair_of_a_diverged_log_keeps_every_committed_entry(data):
     length = data.draw(st.integers(1, 12), label="length of what is committed")
     right = common + rows(epoch(9, "c"), length, first=shared + 1, chain=chain, text="w")
     firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in own]), min_size=1), label="damaged rows")
-    patient = Patient(damaged(own, *firsts, header=data.draw(st.booleans(), label="h is intact")))
+    disk = damaged(own, *firsts, header=data.draw(st.booleans(), label="h is intact"))
+    disk.meta["commit"] = (data.draw(st.integers(0, shared), label="our commit"),)
+    patient = Patient(disk)
     ends = [right[-1].last, data.draw(st.integers(shared, right[-1].last), label="commit of c")]
     peers = [Peer(name, divided(right, 3), commit) for name, commit in zip("ac", ends, strict=True)]
     mend(patient, peers, set())
-    if right[-1].last >= max(batch.last for batch in own if batch.first in firsts):
-        assert patient.repair.done
-        found, entries = patient.disk.batches, divided(right, 1)
-        assert found[-1].last >= shared
-        assert flat(found) in (flat(own), flat([batch for batch in entries if batch.last <= found[-1].last]))
-        assert patient.disk.damaged == {}
+    assert patient.repair.done
+    found, entries = patient.disk.batches, divided(right, 1)
+    assert found[-1].last >= shared
+    assert flat(found) in (flat(own), flat([batch for batch in entries if batch.last <= found[-1].last]))
+    assert patient.disk.damaged == {}
+    assert disk.meta["promised"] >= found[-1].epoch
+
+
+@settings(max_examples=50)
+@given(st.data())
+def test_damaged_tail_is_kept_if_the_peers_are_merely_behind(data):
+    """We may have acknowledged the tail, and a server that is down may have committed it."""
+    log = data.draw(logs(), label="log")
+    commit = data.draw(st.integers(0, log[-1].last - 1), label="end of the peers' logs")
+    patient = Patient(damaged(log, log[-1].first))
+    mend(patient, [Peer(name, divided(log, 1)[:commit], commit) for name in "ac"], set())
+    assert not patient.repair.done
+    assert flat(patient.disk.batches) == flat(log)

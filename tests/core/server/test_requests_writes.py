@@ -231,8 +231,10 @@ def test_server_refuses_writes_until_its_hello_is_accepted():
 
 
 def test_write_waits_for_an_election_if_the_server_recently_had_a_coordinator():
-    server = Server("b", VOTERS, rank=2, greeted=False)
+    server = Server("b", "abcde", rank=2, greeted=False)
     server.wait(0.9 * DEFAULTS.suspect_high)
+    nonce = server.said(Hello)[0][1].nonce
+    server.hear(from_peer("c", HelloReply(nonce=nonce, accepted=True, promised=epoch(0), match=0)))
     server.hear(append("c"))
     server.node.on_disconnected("r-c", server.time.now)
     server.wait(1.8 * DEFAULTS.suspect_high)

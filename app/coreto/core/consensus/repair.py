@@ -15,6 +15,10 @@ Sometimes our log already differs from the committed log at an index below the d
 was never committed. So we go back, one batch at a time, to the last batch that both logs have, and replace everything
 after it.
 
+The committed log may end before our damaged entries do, and in a quiet chat it never reaches them. So each reply also
+names the epoch of the sender's last committed entry. If our entry at that index has another epoch, the logs differ
+there, and we replace the end of ours in the same way.
+
 The other servers remember how long our log was, and halt a server that returns with a shorter one, because its disk
 looks like an old copy (D6). But they compare lengths only within one epoch. So when we shorten our log, we also store a
 promise for a newer epoch. We choose the smallest possible one, so that we can still follow every coordinator of a later
@@ -35,7 +39,7 @@ from coreto.core.consensus.retransmission import NextMessage, PendingReply, Prog
 from coreto.core.effects import Connect, Effect, Persist, RepairWrite, TruncateFrom
 from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogRepaired
-from coreto.wire.log import Batch, Epoch, Voter, is_intact
+from coreto.wire.log import Batch, Epoch, Position, Voter, chain_at, is_intact
 from coreto.wire.peer import Join, PeerMessage, RepairReply, RepairRequest
 from coreto.wire.request_readers import read_address
 from coreto.wire.services import ListServers
@@ -66,7 +70,9 @@ class Repair:
         self._identity = identity
         self._log = log
         self._commit_index = commit
+        self._promised_at_start = promised
         self._promised = promised
+        self._is_streamed = environment.is_streamed
         self._peers = [voter for voter in voters if voter.replica != identity.replica]
         self._addresses = {voter.replica: voter.address for voter in self._peers}
         self._asks_reference = environment.looks_up_peers
@@ -131,7 +137,8 @@ class Repair:
             pending_reply.on_probe_answered(now)
         if self.done or self._awaited_write:
             return
-        if self._accept_batches(message.batches, message.commit):
+        has_found_divergence = self._detect_dead_tail(message)
+        if self._accept_batches(message.batches, message.commit) or has_found_divergence:
             self._source = message.sender
             self._progress_timer.on_progress(now)
             self._next_round_at = now
@@ -232,19 +239,55 @@ class Repair:
             return False
         return True
 
+    def _detect_dead_tail(self, reply: RepairReply) -> bool:
+        """If the sender's last committed entry proves that the end of our log can never be committed, repair only up to
+        that entry, and drop the rest. Return whether it does."""
+        if self._differs_at or reply.commit_epoch is None:
+            return False
+        if not self._commit_index < reply.commit <= self._damaged_ranges[0].last:
+            return False
+        if not self._conflicts_with(Position(reply.commit_epoch, reply.commit)):
+            return False
+        self._differs_at = reply.commit
+        if reply.commit < self._next_index:
+            self._restart_range(self._intact_batch_at(reply.commit), reply.commit)
+        else:
+            self._damaged_ranges[0] = DamagedRange(self._next_index, reply.commit, self._previous_crc, None)
+            self._begin_range()
+        return True
+
+    def _conflicts_with(self, committed: Position) -> bool:
+        """Whether our log certainly has a different entry at the index of this committed one."""
+        if committed.index < self._next_index:
+            return self._intact_batch_at(committed.index).epoch != committed.epoch
+        # Our entry is unreadable, but it can't be newer than our promise (A2), unless it came from JetStream.
+        return committed.epoch > self._promised_at_start and not self._is_streamed
+
+    def _intact_batch_at(self, index: int) -> Batch:
+        batch = self._log.batch_at(index)
+        assert batch is not None, index
+        return batch
+
     def _step_back(self) -> bool:
         """Treat the batch before the damaged range as damaged too, because our log differs from the committed one there
         or earlier. Return False, and change nothing, if there is no such batch or it is committed."""
         damage = self._damaged_ranges[0]
         batch = self._log.batch_at(damage.first - 1)
-        if batch is None or batch.first <= self._commit_index:
+        if batch is None or damage.first - 1 <= self._commit_index:
             return False
-        previous_batch = self._log.batch_at(batch.first - 1)
-        previous_crc = previous_batch.chain if previous_batch is not None else 0
         self._differs_at = damage.first - 1
-        self._damaged_ranges[0] = DamagedRange(batch.first, damage.last, previous_crc, damage.chain)
-        self._begin_range()
+        self._restart_range(batch, damage.last)
         return True
+
+    def _restart_range(self, first_batch: Batch, last: int) -> None:
+        """Fetch the entries from the first uncommitted one of an intact batch up to the index `last`."""
+        previous_batch = self._log.batch_at(first_batch.first - 1)
+        previous_crc = previous_batch.chain if previous_batch is not None else 0
+        first = max(first_batch.first, self._commit_index + 1)
+        if first > first_batch.first:
+            previous_crc = chain_at(first_batch, first - 1, previous_crc)
+        self._damaged_ranges[0] = DamagedRange(first, last, previous_crc, None)
+        self._begin_range()
 
     def _replace_diverged_suffix(self, sender_commit: int) -> bool:
         """Replace the end of our log with the received entries, once these reach `_differs_at`.
@@ -284,11 +327,21 @@ class Repair:
         if truncate:
             log_changes = (TruncateFrom(last + 1),)
             # Epochs are compared by counter and then by replica id, and no string lies between x and x + "\0".
-            smallest_newer_epoch = (self._promised.counter, self._promised.replica + "\0")
-            self._outbox.set_persistent("promised", smallest_newer_epoch)
+            self._promise_at_least(Epoch(self._promised_at_start.counter, self._promised_at_start.replica + "\0"))
+        self._promise_epoch_of_entries()
         self._awaited_write = self._outbox.next_write_number
         write = RepairWrite(self._next_index, last, tuple(self._unverified_batches))
         self._outbox.persist(Persist(self._awaited_write, log_changes, repairs=(write,)))
+
+    def _promise_epoch_of_entries(self) -> None:
+        """Otherwise we could vote for an older candidate, which would adopt the received entries and append its own
+        after them, so that epochs would decrease along its log (I13)."""
+        self._promise_at_least(self._unverified_batches[-1].epoch)
+
+    def _promise_at_least(self, epoch: Epoch) -> None:
+        if epoch > self._promised:
+            self._promised = epoch
+            self._outbox.set_persistent("promised", tuple(epoch))
 
     def _finish(self) -> None:
         self._damaged_ranges.clear()

@@ -263,7 +263,9 @@ class Replica:
         after = max(0, request.after)
         upto = min(request.upto, self.log.last.index)
         batches = self.log.read_range(after, upto)
-        self._outbox.send(request.sender, RepairReply(batches=batches, commit=self.commit_index))
+        committed = self.log.position_at(self.commit_index)
+        reply = RepairReply(batches=batches, commit=committed.index, commit_epoch=committed.epoch)
+        self._outbox.send(request.sender, reply)
 
     def promise(self, epoch: Epoch) -> None:
         """Reject all older epochs from now on, also after a restart."""
@@ -297,7 +299,7 @@ class Replica:
     def _may_ask_for_handover(self) -> bool:
         """Whether we outrank the coordinator, and are ready (H1). Among older servers, the rank is enough."""
         is_ready = self.is_ready_to_lead or not self.voters_measure
-        return is_ready and self.outranks_coordinator()
+        return is_ready and self.outranks_coordinator() and self._election.readiness.hello_accepted
 
     # As a candidate.
 
@@ -373,9 +375,9 @@ class Replica:
         """Whether a majority has replied to an APPEND that was sent after `start_read_index` returned `read_seq`."""
         if self.coordinator_state is None:
             return False
-        # `read_seq` was the number of our latest APPEND, so only a greater one was sent after the read arrived. A
-        # server without peers is a majority by itself.
-        return not self.coordinator_state.has_peers or self.coordinator_state.quorum_acked_seq > read_seq
+        # `read_seq` was the number of our latest APPEND, so only a greater one was sent after the read arrived. The
+        # only voter is a majority by itself, whether or not its learners reply.
+        return self.coordinator_state.quorum_acked_seq > read_seq or self.log.voters == {self._me}
 
     def _append_entries(self, epoch: Epoch, now: float, bodies: Sequence[Noop | Command | Config]) -> None:
         """The new entries share one timestamp, but each has its own Lamport value (replication.md §11)."""

@@ -4,7 +4,7 @@ A server on an old copy of its disk has forgotten its latest votes (promises) an
 could vote twice, or help to lose a committed entry. So each time a server starts, it sends every voter a HELLO with the
 state of its disk. The voter compares it with the state that it remembers (`PeerMemory`). If the voter remembers more
 than the disk has, the server that sent the HELLO halts. A server takes part in elections only after a majority of the
-voters has accepted its HELLO.
+voters has accepted its HELLO. Until then, it handles APPENDs only from a coordinator that has accepted it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.server.peer_addresses import PeerAddresses
 from coreto.texts import Sentence
 from coreto.wire.log import POSITION_ZERO, Config, Epoch, is_majority
-from coreto.wire.peer import Hello, HelloReply
+from coreto.wire.peer import Append, Hello, HelloReply
 
 HELLO_RETRY_INTERVAL = 1.0
 """Seconds between HELLOs to a voter that does not answer, once a majority has accepted ours."""
@@ -51,6 +51,10 @@ class HelloHandshake:
         self._best_log_config: Config | None = None
         """The voters in that log."""
         self._next_hello_at = -inf
+        self._deferred_append: Append | None = None
+
+    def is_accepted_by(self, peer: str) -> bool:
+        return peer in self._accepted_by
 
     @property
     def is_complete(self) -> bool:
@@ -100,6 +104,20 @@ class HelloHandshake:
         """Send HELLO to a candidate, in place of our vote, which we may not give before the handshake is complete. The
         candidate's reply lists its voters, which we may not know yet."""
         self._outbox.send(candidate, self._hello)
+
+    def defer_append(self, append: Append) -> None:
+        """Send HELLO to a coordinator that has not checked our disk yet, and may be missing from our log's voters. Keep
+        its latest APPEND, so that catching up need not wait for the next heartbeat."""
+        self._deferred_append = append
+        self._outbox.send(append.sender, self._hello)
+
+    def take_deferred_append(self) -> Append | None:
+        """Return the deferred APPEND once its sender has accepted our HELLO."""
+        append = self._deferred_append
+        if append is None or not self.is_accepted_by(append.sender):
+            return None
+        self._deferred_append = None
+        return append
 
     def on_hello(self, hello: Hello) -> None:
         """Tell a peer whether we accept its disk. The reply also has the end of our log, our voters and our address."""

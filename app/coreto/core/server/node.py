@@ -640,7 +640,7 @@ class Node:
             Fetch: self._promiser.on_fetch,
             Entries: self.replica.on_entries,
             HandoverRequest: self._on_handover_request,
-            TimeoutNow: self.replica.on_timeout_now,
+            TimeoutNow: self._on_timeout_now,
             Ping: self.fitness_monitor.on_ping,
             Pong: self.fitness_monitor.on_pong,
             Forward: self._intake.on_forward,
@@ -660,9 +660,21 @@ class Node:
         rejection = self._handshake.on_reply(message)
         if rejection is not None:
             self._halt(rejection)
+            return
+        if append := self._handshake.take_deferred_append():
+            self._outbox.cause = append
+            self._on_append(append, now)
         self._join_elections(now)
 
+    def _may_follow(self, coordinator: str) -> bool:
+        """Whether a majority or this coordinator has accepted our HELLO (D6). Always requiring a majority would shut
+        out a server that can reach only the coordinator."""
+        return self.election.readiness.hello_accepted or self._handshake.is_accepted_by(coordinator)
+
     def _on_append(self, message: Append, now: float) -> None:
+        if not self._may_follow(message.sender):
+            self._handshake.defer_append(message)
+            return
         # An APPEND carries the state hash on which the servers agree. If ours contradicts it, we halt, or rebuild
         # our tables if they come from an unverified snapshot.
         if self._divergence.verify(message.state_hash, is_disputed=message.is_disputed):
@@ -678,6 +690,10 @@ class Node:
     def _on_handover_request(self, message: HandoverRequest, now: float) -> None:
         if self.fitness_monitor.may_hand_over:
             self.replica.on_handover_request(message, now)
+
+    def _on_timeout_now(self, message: TimeoutNow, now: float) -> None:
+        if self.election.readiness.hello_accepted:  # a candidate votes for itself (D6)
+            self.replica.on_timeout_now(message, now)
 
     def _on_pre_vote(self, message: PreVote, now: float) -> None:
         self.election.on_pre_vote(
