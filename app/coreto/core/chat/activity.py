@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from math import inf
 
+from coreto.core.chat.work import BATCH_COST, ROW_COST, WorkMeter
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import Command
 from coreto.wire.services import USER_FIELDS
@@ -25,8 +26,9 @@ _WORK_OF_BATCH = 15
 class Activity:
     """The latest write of each user."""
 
-    def __init__(self, checkpoint: int) -> None:
+    def __init__(self, checkpoint: int, meter: WorkMeter | None = None) -> None:
         """`checkpoint`: the last log index that was applied before this server started."""
+        self._meter = meter or WorkMeter()
         self._last_writes: dict[str, tuple[int, float]] = {}
         """Log index and time, by user."""
         self._backfill_index = checkpoint
@@ -48,18 +50,20 @@ class Activity:
         """Return the time of each active user's last write, the latest first, and whether some may be missing."""
         now = log.entries_in_batch_of(applied)[applied].time
         self._backfill(log, now)
+        self._meter.seconds += ROW_COST * len(self._last_writes)
         times = {user: self._last_writes[user][1] for user in self._latest_first()}
         is_partial = self._backfill_index > 0 or _is_recent(self._forgotten_time, now)
         return {user: time for user, time in times.items() if _is_recent(time, now)}, is_partial
 
     def _latest_first(self) -> list[str]:
-        return sorted(self._last_writes, key=lambda user: self._last_writes[user], reverse=True)
+        return sorted(self._last_writes, key=self._last_writes.__getitem__, reverse=True)
 
     def _backfill(self, log: ReplicatedLog, now: float) -> None:
         work = 0
         while self._backfill_index and work < BACKFILL_WORK_MAX:
             entries = log.entries_in_batch_of(self._backfill_index)
             work += _WORK_OF_BATCH + len(entries)
+            self._meter.seconds += BATCH_COST + ROW_COST * len(entries)
             first = min(entries)
             for index in range(self._backfill_index, first - 1, -1):
                 entry = entries[index]

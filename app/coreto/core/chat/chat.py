@@ -37,6 +37,7 @@ from coreto.core.chat.channels import (
     unique_messages_key,
 )
 from coreto.core.chat.deduplication import FORGET_EVERY, Deduplicator
+from coreto.core.chat.message_cache import MessageCache
 from coreto.core.chat.moderation import listed_until, machine_of, row_for_muted_author, rows_for_decision
 from coreto.core.chat.outcome import Outcome, refused, succeeded
 from coreto.core.chat.protected_names import Owners
@@ -69,7 +70,8 @@ class Chat:
     def __init__(self, tables: Tables) -> None:
         self.tables = tables
         self.owners = Owners(tables)
-        self.activity = Activity(tables.checkpoint)
+        self.activity = Activity(tables.checkpoint, tables.work)
+        self.messages = MessageCache(tables)
         self.applied = tables.checkpoint
         """The index of the last entry that was applied."""
         self.digest = tables.digest
@@ -129,6 +131,11 @@ class Chat:
             return topic
         _creator, _topic_or_new_name, key = row  # a `ChannelRow`; making one would slow down every message
         return str(key)
+
+    def last_seq(self, topic: str) -> int:
+        """Return the number of the latest message in a channel or to a user, or 0."""
+        row = find_channel(self.tables, topic) or find_user(self.tables, topic)
+        return row.last_seq if row else 0
 
     def is_listed(self, user: str, first_login: int) -> bool:
         """Whether a user appears in lists. `first_login` is a log index. While the class is closed, users who first

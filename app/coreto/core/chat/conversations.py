@@ -18,14 +18,16 @@ from typing import Any, Literal
 
 from coreto.core.chat.channels import ReadPosition, read_positions
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import is_withheld
+from coreto.core.chat.message_cache import CachedMessage
+from coreto.core.chat.moderation import is_withheld, listed_until
 from coreto.core.chat.replies import is_readable
-from coreto.core.chat.stored_messages import MessageLocation, author_of, load_messages
-from coreto.core.chat.topics import find_channel, find_user
+from coreto.core.chat.stored_messages import MessageLocation
+from coreto.core.chat.topics import find_channel, find_user, user_exists
+from coreto.core.chat.work import CHARACTER_COST, ITEM_COST, ROW_COST
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key
 from coreto.wire.limits import ACTIVE_MAX, IGNORED_MAX, PLACES_MAX, UNREAD_MAX
-from coreto.wire.names import mentions
+from coreto.wire.names import comparable, mentions
 from coreto.wire.services import Places
 
 READ_POSITIONS_MAX = 10_000
@@ -63,6 +65,7 @@ def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
         if not request.peers_after:
             reply |= _active_users(request.user, chat, log)
 
+    chat.tables.work.seconds += 2 * ITEM_COST * finder.messages_read
     reply["places"] = [row for row in rows if row["place"] in finder.positions or row["unread"] or "partial" in row]
     if omitted:
         reply["omitted"] = omitted
@@ -110,7 +113,7 @@ class _UnreadFinder:
         senders = []
         if not after:
             newest = list(islice(self._newest_first(self._reader, self.all_read_until), UNREAD_MAX))
-            senders = [author_of(message) for message in load_messages(reversed(newest), self._log)]
+            senders = [message.author for message in reversed(newest)]
             if len(newest) < UNREAD_MAX:
                 return list(dict.fromkeys(senders)), ""
         rows = self._tables.scan("topics", ("user",), after=("user", after), limit=PEERS_MAX + 1)
@@ -163,11 +166,14 @@ class _UnreadFinder:
         return unread, False
 
     def _classify_channel(self, channel: str, read_until: int) -> Iterator[_Counts]:
-        for message in load_messages(self._newest_first(channel, read_until), self._log):
-            if message["user"] in self._uncounted_authors:
+        name = comparable(self._reader)
+        for message in self._newest_first(channel, read_until):
+            if message.author in self._uncounted_authors:
                 yield "no"
+            elif name in message.comparable_text and _is_addressed_to(message.row(), self._reader, self._chat):
+                yield "mention"
             else:
-                yield "mention" if _is_addressed_to(message, self._reader, self._chat) else "unread"
+                yield "unread"
 
     def _classify_direct(self, peer: str, read_until: int) -> Iterator[_Counts]:
         """A teacher may have hundreds of direct chats, so this avoids the log, which is far slower than the tables."""
@@ -182,20 +188,16 @@ class _UnreadFinder:
             if not is_for_reader:
                 is_for_reader = self._tables.get("messages", (inbox_key, location.seq)) == (location.log_index,)
             if is_for_reader and may_have_private and not owners.owned_at(self._reader, location.log_index):
-                (message,) = load_messages([location], self._log)  # it may be private to an earlier owner of the name
-                is_for_reader = is_readable(message, self._reader, owners)
+                # It may be private to an earlier owner of the name.
+                (message,) = self._chat.messages.at([location], self._log)
+                is_for_reader = is_readable(message.row(), self._reader, owners)
             yield "mention" if is_for_reader else "no"
 
-    def _newest_first(self, topic: str, read_until: int) -> Iterator[MessageLocation]:
+    def _newest_first(self, topic: str, read_until: int) -> Iterator[CachedMessage]:
         """Yield the messages in a channel, or to a user, after the log index `read_until`."""
-        prefix = (self._chat.messages_key(topic),)
-        before: Key = ()
-        while rows := self._tables.scan("messages", prefix, before=before, limit=UNREAD_MAX + 1, reverse=True):
-            for (_key, seq), (index,) in rows:
-                if int(index) <= read_until:
-                    return
-                yield MessageLocation(int(seq), int(index))
-            before = rows[-1][0]
+        chat = self._chat
+        seqs = range(chat.last_seq(topic), 0, -1)
+        return chat.messages.in_topic(chat.messages_key(topic), seqs, self._log, after_index=read_until)
 
     def _newest_with(self, peer: str, read_until: int) -> Iterator[MessageLocation]:
         """Like `_newest_first`, for both directions of the reader's chat with `peer`."""
@@ -216,6 +218,7 @@ class _UnreadFinder:
 def _is_addressed_to(message: dict[str, Any], user: str, chat: Chat) -> bool:
     """Whether a message in a channel is visible and mentions the user."""
     text = message["message"]
+    chat.tables.work.seconds += ROW_COST + CHARACTER_COST * len(text)
     return mentions(text, user) and not is_withheld(chat.tables, message["index"], message["user"], text)
 
 
@@ -223,9 +226,11 @@ def _active_users(reader: str, chat: Chat, log: ReplicatedLog) -> dict[str, Any]
     """Return the reply's fields about the other users who were active recently, the latest first."""
     last_write_times, is_partial = chat.activity.recent(log, chat.applied)
     active: list[dict[str, Any]] = []
+    is_class_closed = listed_until(chat.tables) > 0
     for user, time in last_write_times.items():
-        topic = find_user(chat.tables, user)
-        if user == reader or topic is None or not chat.is_listed(user, topic.created):
+        if user == reader or not user_exists(chat.tables, user):
+            continue
+        if is_class_closed and (topic := find_user(chat.tables, user)) and not chat.is_listed(user, topic.created):
             continue
         if len(active) == ACTIVE_MAX:
             is_partial = True

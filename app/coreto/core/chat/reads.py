@@ -22,12 +22,14 @@ import msgspec
 from coreto.core.chat.channels import ChannelRow, channel_row, identity_of
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.conversations import places
-from coreto.core.chat.moderation import is_muted, is_withheld, machine_of, withholding_rule
+from coreto.core.chat.message_cache import CachedMessage
+from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, machine_of, withholding_rule
 from coreto.core.chat.replies import error_data, is_readable, message_bytes
 from coreto.core.chat.search import search
-from coreto.core.chat.stored_messages import MessageLocation, author_of, load_messages
+from coreto.core.chat.stored_messages import MessageLocation, author_of
 from coreto.core.chat.topics import TopicRow, find_channel, user_exists
 from coreto.core.chat.word_index import Indexer
+from coreto.core.chat.work import ROW_COST
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
@@ -99,10 +101,11 @@ def _protection_lists(chat: Chat) -> dict[str, list[str]]:
 
 def _listed_names(kind: str, after: str, page_rows: int, chat: Chat) -> Iterator[str]:
     """Yield the sorted names that follow `after`, reading `page_rows` rows at a time."""
+    lists_all = kind == "channel" or not listed_until(chat.tables)
     while rows := chat.tables.scan("topics", (kind,), after=(kind, after) if after else (), limit=page_rows):
         for (_kind, name), (_last_seq, created, _time) in rows:
             after = str(name)
-            if kind == "channel" or chat.is_listed(str(name), int(created)):
+            if lists_all or chat.is_listed(str(name), int(created)):
                 yield str(name)
         if len(rows) < page_rows:
             return
@@ -315,10 +318,11 @@ def _renaming_author(request: History, chat: Chat, log: ReplicatedLog) -> dict[s
 
 def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue) -> dict[str, Any]:
     """Return one page of stored messages, the oldest first, and whether there are `more`."""
-    locations = _locate_messages(request, chat)
+    stored, available_count = _locate_messages(request, chat, log)
     messages: list[dict[str, Any]] = []
     total_bytes = 0
-    for message in load_messages(locations[: request.limit], log):
+    for cached in stored:
+        message = cached.row()
         _withhold_text(message, request.user, chat, catalogue)
         total_bytes += message_bytes(message)
         if total_bytes > ANSWER_BYTES_MAX and messages:
@@ -326,18 +330,24 @@ def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalog
         messages.append(message)
     if request.after is None:
         messages.reverse()
-    return {"status": "OK", "messages": messages, "more": len(messages) < len(locations)}
+    chat.tables.work.seconds += 2 * ROW_COST * len(messages)
+    return {"status": "OK", "messages": messages, "more": len(messages) < available_count}
 
 
-def _locate_messages(request: History, chat: Chat) -> list[MessageLocation]:
-    """Return one message more than the request's limit, if there are that many. Without `after`, the client wants the
-    last ones, so the newest comes first."""
+def _locate_messages(request: History, chat: Chat, log: ReplicatedLog) -> tuple[Iterator[CachedMessage], int]:
+    """Return the messages of a page, and a count that is higher than theirs if there are more. Without `after`, the
+    client wants the last ones, so the newest comes first."""
     # The chat of two users is keyed by log index, so there `after` and `before` are log indexes, and elsewhere seqs.
     if request.peer:
         rows = _scan_page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
-        return [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
-    rows = _scan_page(request, chat, "messages", (chat.messages_key(request.channel or request.user),))
-    return [MessageLocation(int(seq), int(index)) for (_key, seq), (index,) in rows]
+        locations = [MessageLocation(int(seq), int(index)) for (*_pair, index), (seq,) in rows]
+        return chat.messages.at(locations[: request.limit], log), len(locations)
+    topic = request.channel or request.user
+    end = chat.last_seq(topic) + 1
+    if request.before is not None:
+        end = min(end, request.before)
+    seqs = range(end - 1, 0, -1) if request.after is None else range(max(request.after, 0) + 1, end)
+    return chat.messages.in_topic(chat.messages_key(topic), seqs[: request.limit], log), len(seqs)
 
 
 def _scan_page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:

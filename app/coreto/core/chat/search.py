@@ -4,9 +4,8 @@ The inverted index (`word_index`) has *segments*, each for a range of log entrie
 *bitmap* of its entries. A search goes through the segments from the newest to the oldest, and intersects the bitmaps of
 its words. Entries that are in no segment yet are read from the log, so the result never depends on the index.
 
-The server does nothing else during a search, so one request does a limited amount of *work*. Work is an estimate of
-processor time, because a state machine cannot read a clock. The reply has the log index at which to continue, and any
-server can continue there.
+The server does nothing else during a search, so one request does a limited amount of work (see `WorkMeter`). The reply
+has the log index at which to continue, and any server can continue there.
 
 The index has every message command of the log, also refused, repeated and hidden ones, under the name that the channel
 had then. So each match is looked up in the tables `messages` and `moderation`. The index also has the *head* of each
@@ -15,19 +14,22 @@ message: its author, and its channel or receiver.
 
 from __future__ import annotations
 
+import sys
 from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Any
 
 from coreto.core.chat.channels import ChannelRow, identity_of
 from coreto.core.chat.chat import Chat
+from coreto.core.chat.message_cache import ITEM_BYTES, EntryReader, ScannedBlock
 from coreto.core.chat.moderation import hidden_until, is_hidden
 from coreto.core.chat.replies import is_readable, message_bytes, message_row
 from coreto.core.chat.topics import channel_exists, find_channel
 from coreto.core.chat.word_index import Head, Indexer, Segment, full_bitmap, searchable_text
+from coreto.core.chat.work import CHARACTER_COST, ITEM_COST, ROW_COST
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_ROWS_MAX
-from coreto.wire.log import Entry
+from coreto.wire.log import Command, Entry
 from coreto.wire.names import comparable
 from coreto.wire.services import Search
 
@@ -39,12 +41,9 @@ LOG_ENTRIES = 256
 FEW_MATCHES = 8
 """If a segment has more matches than this, they are first filtered by their heads, which removes other conversations
 and hidden users. For fewer matches, it is cheaper to read them from the log."""
-_WORK_OF_ENTRY = 3_000
-"""The work to read one of many consecutive entries from the log."""
-_WORK_OF_MATCH = 30_000
-"""The work to read a single entry."""
-_WORK_OF_LOOKUP = 100_000
-"""The work to look a message up in one channel."""
+_SECONDS_PER_WORK = 1.25e-9
+_BLOCK_ITEM_BYTES = 120
+"""The memory that each message in a `ScannedBlock` needs in addition to its words."""
 
 
 def search(request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) -> dict[str, Any]:
@@ -68,7 +67,6 @@ class _Search:
         self._indexer = indexer
         self._chat = chat
         self._tables = chat.tables
-        self._log = log
         self._user = request.user
         self._conversations = frozenset(request.places)
         """Where to search; empty for everywhere."""
@@ -78,36 +76,68 @@ class _Search:
         log_end = chat.applied + 1
         self.before = min(request.before or log_end, log_end)
         """All entries from this index on have been searched."""
-        self._work = 0
+        self._meter = chat.tables.work
+        self._work_limit = self._meter.seconds + WORK_MAX * _SECONDS_PER_WORK
+        self._cache = chat.messages
         self._channels_by_old_name: dict[str, list[str]] = {}
         self._renamed_channels_cache: list[str] | None = None
-        self._batch: dict[int, Entry] = {}
-        """The entries of the log's batch that was read last, by index. The next match is often in the same batch."""
+        self._reader = EntryReader(log, chat.tables)
 
     def matches(self) -> Iterator[dict[str, Any]]:
         """Yield matching messages, the newest first, until the work is used up."""
-        while self.before > 1 and self._work < WORK_MAX:
+        while self.before > 1 and self._meter.seconds <= self._work_limit:
             segment = self._indexer.segment_before(self.before)
             last_indexed = segment.last if segment else 0
             if segment and last_indexed >= self.before - 1:  # the segment has the next entry to search
                 first = segment.first
                 candidates = self._candidates_in_segment(segment)
             else:  # the next entries are in no segment: read some, but not past the end of the index
-                first = max(last_indexed + 1, self.before - LOG_ENTRIES)
+                # Blocks are aligned, so that searches share them even while the log grows.
+                block_start = (self.before - 1) // LOG_ENTRIES * LOG_ENTRIES
+                first = max(last_indexed + 1, block_start)
                 candidates = self._candidates_in_log(first)
             for index, entry in candidates:
                 self.before = index
                 message = self._matching_message(index, entry)
                 if message is not None:
                     yield message
-                if self._work >= WORK_MAX:
+                if self._meter.seconds > self._work_limit:
                     return
             self.before = first
 
     def _candidates_in_log(self, first: int) -> Iterator[tuple[int, Entry]]:
-        """Return the entries from `first` on that have not been searched, the newest first."""
-        self._work += _WORK_OF_ENTRY * (self.before - first)
-        return reversed(list(self._log.entries(first, self.before - 1)))
+        """Yield the entries from `first` on that have not been searched and may match, the newest first."""
+        last = self.before - 1
+        words_by_index = self._scan_block(first, last).words_by_index
+        self._meter.seconds += ROW_COST + ITEM_COST * len(words_by_index)
+        indexes = [index for index in reversed(words_by_index) if index <= last]
+        for word in self._words:
+            indexes = [index for index in indexes if word in words_by_index[index]]
+        for index in indexes:
+            yield index, self._entry_at(index)
+
+    def _scan_block(self, first: int, last: int) -> ScannedBlock:
+        """Return the block that starts at `first`, extended to `last` if necessary."""
+        block = self._cache.scanned_blocks.get(first) or ScannedBlock(first - 1, {})
+        if block.last >= last:
+            return block
+        words_by_index = dict(block.words_by_index)
+        for index in range(block.last + 1, last + 1):
+            if text := searchable_text(self._reader.entry(index)):
+                words_by_index[index] = text.words
+                self._meter.seconds += CHARACTER_COST * len(text.words)
+        block = ScannedBlock(last, words_by_index)
+        size = ITEM_BYTES + _BLOCK_ITEM_BYTES * len(words_by_index) + sum(map(len, words_by_index.values()))
+        self._cache.scanned_blocks.put(first, block, size)
+        return block
+
+    def _entry_at(self, index: int) -> Entry:
+        entry = self._cache.matches.get(index)
+        if entry is None:
+            entry = self._reader.entry(index)
+            if isinstance(entry.body, Command):
+                self._cache.matches.put(index, entry, 2 * ITEM_BYTES + sys.getsizeof(entry.body.text))
+        return entry
 
     def _candidates_in_segment(self, segment: Segment) -> Iterator[tuple[int, Entry]]:
         """Yield the entries that have not been searched and may match, the newest first."""
@@ -119,19 +149,16 @@ class _Search:
                 bitmap &= segment.with_word(word)
         if bitmap.bit_count() > FEW_MATCHES:
             bitmap &= segment.with_head(lambda head: self._may_show(Head.decode(head), segment))
-        self._work += segment.work - work_at_start
+        self._meter.seconds += (segment.work - work_at_start) * _SECONDS_PER_WORK
         while bitmap:
             highest_bit = bitmap.bit_length() - 1
             bitmap ^= 1 << highest_bit
             index = segment.first + highest_bit
-            if index not in self._batch:
-                self._batch = self._log.entries_in_batch_of(index)
-                self._work += _WORK_OF_MATCH + _WORK_OF_ENTRY * len(self._batch) // 4
-            self._work += _WORK_OF_ENTRY
-            yield index, self._batch[index]
+            yield index, self._entry_at(index)
 
     def _may_show(self, head: Head, segment: Segment) -> bool:
         """Whether some messages with this head in a segment may be in the result."""
+        self._meter.seconds += ROW_COST
         # The teacher has hidden this author's messages up to an index; here that covers the whole segment.
         if hidden_until(self._tables.resident("moderation"), head.author) >= segment.last:
             return False
@@ -145,7 +172,7 @@ class _Search:
         text = searchable_text(entry)
         if text is None:
             return None
-        self._work += len(text.words)
+        self._meter.seconds += 4 * ROW_COST + CHARACTER_COST * len(text.words)
         if not all(map(text.words.__contains__, self._words)):  # faster than a generator
             return None
         head = Head.decode(text.head)
@@ -175,7 +202,6 @@ class _Search:
         """Return the seq of the direct message at `index`, or 0 if it was not stored or is not searched."""
         if not self._is_direct_chat_searched(sender, receiver):
             return 0
-        self._work += _WORK_OF_LOOKUP
         # The key is the two users in sorted order, and the log index. The value is the seq.
         row = self._tables.get("conversations", (*sorted((sender, receiver)), index))
         return int(row[0]) if row else 0
@@ -183,8 +209,9 @@ class _Search:
     def _channel_seq(self, index: int, channel: str) -> int:
         """Return the seq of the message at `index` if it is in this channel, or 0. The table `messages` only leads from
         a seq to a log index, but both grow together, so a binary search finds the seq."""
-        self._work += _WORK_OF_LOOKUP
         key = self._chat.messages_key(channel)
+        if (cached_seq := self._cache.seqs.get((key, index))) is not None:
+            return cached_seq
         topic = find_channel(self._tables, channel)
         last_seq = topic.last_seq if topic else 0
 
@@ -193,7 +220,10 @@ class _Search:
             return int(row[0]) if row else 0
 
         seq = bisect_left(range(last_seq + 1), index, lo=1, key=index_of)
-        return seq if index_of(seq) == index else 0
+        if index_of(seq) != index:
+            seq = 0
+        self._cache.seqs.put((key, index), seq, ITEM_BYTES)
+        return seq
 
     def _channels_once_called(self, name: str) -> list[str]:
         """Return those of the searched channels that may have had this name, the most likely one first.

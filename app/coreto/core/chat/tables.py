@@ -19,6 +19,7 @@ from itertools import chain, islice
 from typing import Any, cast
 
 from coreto.core.chat.checksums import MODULUS, Row, TableCursor, WrongTablesError, checksum_of
+from coreto.core.chat.work import ITEM_COST, QUERY_COST, ROW_COST, WorkMeter
 from coreto.core.effects import TableWrite
 from coreto.core.interfaces import Key, TableView, Value
 
@@ -75,7 +76,7 @@ CHECKED = (*(name for name in TABLES if name not in LOCAL + GROWING), *GROWING)
 """The tables with a checksum, the small ones first. In the index of words, each row has a checksum of its own."""
 RESIDENT = ("moderation", "owners", "earlier_owners", "name_requests", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
-CACHED = ("topics", "channels", "machines")
+CACHED = ("topics", "channels", "channel_ids", "pinned_topics", "machines")
 """The tables of which recently read rows are kept in memory."""
 CACHED_ROWS_MAX = 8_192
 """Maximum rows in the cache of one table."""
@@ -94,6 +95,7 @@ class Tables:
         """`view` reads the rows on disk. `digest`: the state hash at `checkpoint`; that is a running hash of all
         changes, by which servers compare their tables."""
         self._view = view
+        self.work = WorkMeter()
         self.checkpoint = checkpoint
         self.digest = digest
         self.changes: list[tuple[str, Key, Value | None]] = []
@@ -186,7 +188,9 @@ class Tables:
         If `reverse` is true, the greatest key comes first. `after` and `before` are exclusive bounds; an empty key
         means no bound.
         """
-        return self._scan(self._layers, table, prefix, after, before, limit, reverse)
+        rows = self._scan(self._layers, table, prefix, after, before, limit, reverse)
+        self.work.seconds += QUERY_COST + ROW_COST * len(rows) + ITEM_COST * len(self._layers[-1][table])
+        return rows
 
     def read_next(self, cursor: TableCursor, limit: int) -> list[Row]:
         """Return the next rows of a table, without the `unwritten` changes. At the end of the table, raise
@@ -303,6 +307,7 @@ class Tables:
         for changes in reversed(self._layers):
             if key in changes[table]:
                 return changes[table][key]
+        self.work.seconds += QUERY_COST
         return self._view.get(table, key)
 
 

@@ -1,0 +1,155 @@
+"""Caches recently read messages, because a whole class reads the same ones.
+
+Only applied entries are cached, and they never change, so nothing needs invalidating. The cache holds what was
+*written*. Each read decides afresh who may see it, so hiding a message takes effect immediately. Erasing rewrites the
+log of a stopped server, which then starts with an empty cache.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import OrderedDict
+from collections.abc import Hashable, Iterable, Iterator
+from typing import Any, Generic, NamedTuple, TypeVar
+
+import msgspec
+
+from coreto.core.chat.replies import message_row
+from coreto.core.chat.stored_messages import MessageLocation
+from coreto.core.chat.tables import Tables
+from coreto.core.chat.work import BATCH_COST, CHARACTER_COST, ITEM_COST, ROW_COST
+from coreto.core.consensus.log import ReplicatedLog
+from coreto.wire.log import Command, Entry
+from coreto.wire.names import comparable
+
+MESSAGE_BYTES_MAX = 3 * 1024 * 1024
+"""Enough for about 5,000 short messages: the unread counts of 50 channels."""
+SEARCH_BYTES_MAX = 512 * 1024
+ITEM_BYTES = 400
+"""The memory that a cached item needs in addition to its texts."""
+LOCATIONS_PER_QUERY = 128
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode_row = msgspec.msgpack.Decoder(dict[str, Any]).decode
+Item = TypeVar("Item")
+
+
+class LruCache(Generic[Item]):
+    """Evicts the least recently used items to stay within a size limit."""
+
+    def __init__(self, bytes_max: int) -> None:
+        self._bytes_max = bytes_max
+        self._items: OrderedDict[Hashable, tuple[Item, int]] = OrderedDict()
+        self._bytes = 0
+
+    def get(self, key: Hashable) -> Item | None:
+        item_and_size = self._items.get(key)
+        if item_and_size is None:
+            return None
+        self._items.move_to_end(key)
+        return item_and_size[0]
+
+    def put(self, key: Hashable, item: Item, size: int) -> None:
+        if key in self._items:
+            self._bytes -= self._items.pop(key)[1]
+        self._items[key] = item, size
+        self._bytes += size
+        while self._bytes > self._bytes_max:
+            _key, (_item, evicted_size) = self._items.popitem(last=False)
+            self._bytes -= evicted_size
+
+
+class CachedMessage(msgspec.Struct, frozen=True, gc=False):
+    """A stored message, which the reader may not be allowed to see."""
+
+    log_index: int
+    author: str
+    comparable_text: str
+    encoded_row: bytes
+    """Takes a third of the memory of a dict."""
+
+    def row(self) -> dict[str, Any]:
+        """Return a new `message_row`, which the caller may modify."""
+        return _decode_row(self.encoded_row)
+
+
+class ScannedBlock(NamedTuple):
+    """The searchable words of consecutive log entries that the word index doesn't cover yet."""
+
+    last: int
+    words_by_index: dict[int, bytes]
+
+
+class MessageCache:
+    """Reads applied messages from memory if possible, and otherwise from the tables and the log."""
+
+    def __init__(self, tables: Tables) -> None:
+        self._tables = tables
+        self._work = tables.work
+        self._messages: LruCache[CachedMessage] = LruCache(MESSAGE_BYTES_MAX)
+        self.scanned_blocks: LruCache[ScannedBlock] = LruCache(SEARCH_BYTES_MAX)
+        """For `search`, by the block's first log index."""
+        self.matches: LruCache[Entry] = LruCache(SEARCH_BYTES_MAX)
+        """For `search`, by log index."""
+        self.seqs: LruCache[int] = LruCache(SEARCH_BYTES_MAX)
+        """For `search`: a match's number within a channel, by messages key and log index."""
+
+    def in_topic(self, key: str, seqs: range, log: ReplicatedLog, *, after_index: int = 0) -> Iterator[CachedMessage]:
+        """Yield the messages with these numbers, in that order. `key` is the topic's `Chat.messages_key`.
+
+        Stop at the first message whose log index is `after_index` or lower.
+        """
+        reader = EntryReader(log, self._tables)
+        indexes: dict[int, int] = {}
+        for seq in seqs:
+            message = self._messages.get((key, seq))
+            if message is None:
+                if seq not in indexes:
+                    indexes = self._locate(key, range(seq, seqs.stop, seqs.step)[:LOCATIONS_PER_QUERY])
+                if seq not in indexes:
+                    return  # the table is damaged, and the scrub will have it rebuilt
+                message = self._load((key, seq), MessageLocation(seq, indexes[seq]), reader)
+            if message.log_index <= after_index:
+                return
+            yield message
+
+    def at(self, locations: Iterable[MessageLocation], log: ReplicatedLog) -> Iterator[CachedMessage]:
+        reader = EntryReader(log, self._tables)
+        for location in locations:
+            yield self._messages.get(location.log_index) or self._load(location.log_index, location, reader)
+
+    def _locate(self, key: str, seqs: range) -> dict[int, int]:
+        """Return the log index of each of these messages."""
+        lowest = min(seqs[0], seqs[-1])
+        bounds = (key, lowest - 1), (key, lowest + len(seqs))
+        rows = self._tables.scan("messages", (key,), after=bounds[0], before=bounds[1], limit=len(seqs))
+        return {int(seq): int(index) for (_key, seq), (index,) in rows}
+
+    def _load(self, cache_key: Hashable, location: MessageLocation, reader: EntryReader) -> CachedMessage:
+        seq, index = location
+        entry = reader.entry(index)
+        command = entry.body
+        assert isinstance(command, Command), index
+        message = CachedMessage(index, command.user, comparable(command.text), _encode(message_row(seq, index, entry)))
+        size = ITEM_BYTES + sys.getsizeof(message.comparable_text) + len(message.encoded_row)
+        self._messages.put(cache_key, message, size)
+        self._work.seconds += 2 * ROW_COST + CHARACTER_COST * len(command.text)
+        return message
+
+
+class EntryReader:
+    """Reads log entries during one request. It keeps the latest batch, since the next entry is often in it too.
+
+    A batch may end with uncommitted entries that are replaced later, so a reader must not outlive its request.
+    """
+
+    def __init__(self, log: ReplicatedLog, tables: Tables) -> None:
+        self._log = log
+        self._work = tables.work
+        self._batch: dict[int, Entry] = {}
+
+    def entry(self, index: int) -> Entry:
+        if index not in self._batch:
+            self._batch = self._log.entries_in_batch_of(index)
+            self._work.seconds += BATCH_COST + ITEM_COST * len(self._batch)
+        return self._batch[index]
