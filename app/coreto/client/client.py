@@ -17,6 +17,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from random import SystemRandom
 from types import TracebackType
 from typing import Any, Protocol, Self, get_args, runtime_checkable
 
@@ -153,7 +154,7 @@ class Client:
         # The directory keeps what replies have said about the cluster: its id, and the addresses of its roles.
         self._directory = directory or Directory()
         self._config = ConnectionConfig(self.address, reference, through, timestamp, self._directory, name)
-        self._session = Session(new_request_id, settings, self._directory.round_trips)
+        self._session = Session(new_request_id, settings, self._directory.round_trips, SystemRandom())
         open_driver = partial(
             SessionDriver, config=self._config, settings=settings, lamport=self._lamport, session=self._session
         )

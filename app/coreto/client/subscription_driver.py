@@ -21,6 +21,7 @@ import weakref
 from collections import defaultdict, deque
 from contextlib import suppress
 from enum import Enum, auto
+from random import SystemRandom
 from typing import Any, NamedTuple
 
 from coreto.client.connections import ConnectionConfig
@@ -92,7 +93,7 @@ class SubscriptionDriver:
         self._config = config
         self._codes = codes
         self._settings = settings
-        self._session = Session(new_id=_no_request_id, settings=settings, round_trips=config.directory.round_trips)
+        self._session = Session(_no_request_id, settings, config.directory.round_trips, SystemRandom())
         self._session_driver = SessionDriver(context, config, settings, lamport, self._session)
         self._proxy = ProxyConnection(context, config.directory, HINTS_MAX)
         server_list = config.directory.latest

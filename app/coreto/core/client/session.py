@@ -26,6 +26,7 @@ from typing import Any
 import msgspec
 
 from coreto.core.client.round_trips import RoundTrips
+from coreto.core.interfaces import Random
 from coreto.core.settings import Settings
 from coreto.wire.envelope import is_failure
 from coreto.wire.request_readers import read_index
@@ -33,6 +34,10 @@ from coreto.wire.services import READS, WRITES
 
 RETRY_PAUSE = 0.2
 """Seconds before a refused request is retried."""
+BACKOFF_MAX = 1.6
+"""Each `overloaded` doubles that pause, up to this many seconds."""
+JITTER = 0.5
+"""The pause after `overloaded` varies by this share, so that clients refused together don't retry together."""
 ATTEMPTS_MAX = 1_000_000
 """Maximum attempts of one request. The *token* that matches a reply with its attempt holds both numbers: 7,000,002 is
 attempt 2 of request 7."""
@@ -79,14 +84,23 @@ class OpenRequest(msgspec.Struct):
     """The data of the latest reply."""
     code: str = "silence"
     """The code of the latest reply."""
+    backoff: float = RETRY_PAUSE
+    """The mean pause after the next `overloaded`."""
 
 
 class Session:
     """Retries each request until it has a result. `take` returns the attempts to send, and `ended` returns the
     results."""
 
-    def __init__(self, new_id: Callable[[], str], settings: Settings, round_trips: RoundTrips | None = None) -> None:
-        """`round_trips` prolongs the waits for a reply on a slow network."""
+    def __init__(
+        self,
+        new_id: Callable[[], str],
+        settings: Settings,
+        round_trips: RoundTrips | None = None,
+        random: Random | None = None,
+    ) -> None:
+        """`round_trips` prolongs the waits for a reply on a slow network. Without `random`, retries have no jitter."""
+        self._random = random
         self._round_trips = round_trips or RoundTrips()
         self._new_id = new_id
         self._settings = settings
@@ -135,11 +149,18 @@ class Session:
         # `no_quorum` usually ends a request. But if an earlier attempt may be in the log, "not stored" could be false,
         # so we keep trying until we learn the outcome or time out.
         if is_retryable or (code == "no_quorum" and request.may_be_in_log):
-            request.retry_at = now + RETRY_PAUSE
+            request.retry_at = now + self._next_pause(request)
         elif code == "refused" and _earlier_attempt_may_succeed(request, data):
             self._finish(request, "unknown")
         else:
             self._finish(request, code)
+
+    def _next_pause(self, request: OpenRequest) -> float:
+        if request.code != "overloaded":
+            return RETRY_PAUSE
+        pause = request.backoff
+        request.backoff = min(2 * pause, BACKOFF_MAX)
+        return pause * self._random.uniform(1 - JITTER, 1 + JITTER) if self._random else pause
 
     def on_disconnected(self, now: float) -> None:
         """Retry all open requests now, because their connection is not used any more."""
