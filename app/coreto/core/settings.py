@@ -124,6 +124,6 @@ COUNTER_AHEAD_MAX = 10**6
 """Reject an epoch whose number is further than this above ours. Otherwise one forged message could use up all
 numbers."""
 REQUESTS_HELD_MAX = 4096
-"""Maximum pending requests of one server."""
+"""Maximum pending writes of one server, and maximum pending reads."""
 REPUBLISH_MAX = 10_000
 """Maximum entries that a new coordinator publishes again."""

@@ -15,6 +15,8 @@ A cluster that is open to the network has a key, and one on loopback has none. T
 
 from __future__ import annotations
 
+from zlib import crc32
+
 from coreto.core.broker.rate_limit import RateLimit
 from coreto.core.chat.replies import error_data
 from coreto.core.effects import Route
@@ -55,6 +57,7 @@ class ServerClients:
         # Only the teacher may change the voters. For that purpose, a trusted client counts as the teacher.
         counts_as_teacher = is_trusted and incoming.service in MEMBERSHIP_CHANGES
         incoming.source = TEACHER if counts_as_teacher else source
+        incoming.connection = crc32(connection)
 
         # The rate limit is a token bucket: each request takes a token, and is refused if there is none left.
         if self._rate_limit.take_token(connection, now, _computer_to_charge(incoming, source)):

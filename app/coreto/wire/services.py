@@ -469,6 +469,8 @@ class Incoming(msgspec.Struct, array_like=True):
     """Whether the reply must list the servers (`wire.server_list`)."""
     code_hash: str = ""
     """The hash of the request's `name_code`, or an empty string. The code itself is not forwarded."""
+    connection: int = 0
+    """Tells apart the clients on one computer, so that their reads take turns; 0 if unknown."""
 
     @property
     def is_write(self) -> bool:

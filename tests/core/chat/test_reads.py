@@ -108,6 +108,7 @@ def test_long_history_is_cut_to_one_frame_and_can_be_continued(town, bounds):
     for _ in range(30):
         town.publish("é" * 2048)
     town.ask(request("history", channel="geral", **bounds))
+    town.node.wake(town.time.now)
     town.node.on_request(ROUTE, request("history", channel="geral", **bounds), town.time.now)
     town.end_turn()
     raw = town.replies.pop().body

@@ -24,6 +24,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from math import inf
 from typing import Any
+from zlib import crc32
 
 import msgspec
 
@@ -302,6 +303,7 @@ class Dispatch:
         if len(self._reads) >= limit:
             self._reply_with_error(route, incoming, "overloaded", now)
             return
+        incoming.connection = crc32(route[0])
         self._last_read_number -= 1
         request = self._new_request(self._last_read_number, route, incoming, now)
         self._reads[request.number] = request
@@ -338,7 +340,8 @@ class Dispatch:
         self._send_copy(request, server, now)
         if _needs_no_coordinator(request.incoming):
             server.read_speed.on_sent(request.number, now)
-            self._send_trials(request.incoming, now)
+            if not server.read_speed.is_slow(now):  # if even the best one is slow, trials would only add to the load
+                self._send_trials(request.incoming, now)
 
     def _send_trials(self, incoming: Incoming, now: float) -> None:
         """Give the slow servers a spare copy of a read. It has a number of its own, so its answer goes to nobody."""

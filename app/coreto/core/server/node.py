@@ -4,7 +4,8 @@ The driver runs a loop. In each iteration it calls `wake`, passes in everything 
 and performs the effects that `take` returns, in order. When a `Persist` is on disk, the driver calls `persisted`, and
 then `take` once more.
 
-A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicated log) and `Applier`, in this order.
+A write passes through `RequestIntake`, `RequestTable`, `Replica` (the replicated log) and `Applier`, in this order. A
+read waits in the `ReadQueue`, which answers only a few in each iteration.
 
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
@@ -30,6 +31,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Any, get_args
+from zlib import crc32
 
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
@@ -226,6 +228,7 @@ class Node:
         gap = now - self._woke_at
         self._woke_at = now
         self.fitness_monitor.own_delays.on_wake(gap)
+        self.requests.read_queue.begin_turn(now, gap)
         if gap > self.settings.suspect_min * SUSPENSION_SHARE:
             self.election.extend_timers(gap)
             if self.replica.coordinator_state is not None:
@@ -289,6 +292,7 @@ class Node:
         """
         incoming = read(raw)
         incoming.source = source
+        incoming.connection = crc32(b"".join(route))
         self.on_incoming(route, incoming, now, trusted=trusted)
 
     def on_incoming(self, route: Route, incoming: Incoming, now: float, *, trusted: bool) -> None:
@@ -465,7 +469,7 @@ class Node:
 
         1. A busy follower whose state nobody waits for only writes to disk, and applies entries later.
         2. If there are new entries as well as committed ones, the new ones leave first, and the next call applies.
-        3. Otherwise: apply, compare state hashes, send entries and answers, and write to disk.
+        3. Otherwise: apply, compare state hashes, send entries, answer some reads, and write to disk.
         """
         self.unfinished = False
         if self._is_halted:
@@ -500,6 +504,8 @@ class Node:
             self._heartbeats.send_ready_if_changed(now)
         self._divergence.compare()
         self.replica.flush(now)
+        if self.requests.read_count:
+            self.requests.answer_reads(now)
         self._outbox.flush_answers()
         self._outbox.end_iteration(has_unwritten_changes=self._write_to_disk(now))
         if self._heartbeats.is_idle:
@@ -547,6 +553,12 @@ class Node:
 
     def deadline(self) -> float:
         """Return the time by which the driver must begin the next iteration."""
+        deadline = self._deadline_without_reads()
+        if self.requests.read_count:
+            return min(deadline, max(self.requests.next_read_at(), self._woke_at))
+        return deadline
+
+    def _deadline_without_reads(self) -> float:
         if self.is_applying and not self._may_apply_later:
             return self._woke_at  # at once
         if self._pause.is_on:

@@ -26,6 +26,8 @@ class RequestState(Enum):
     """The request waits for the coordinator's reply."""
     READING = "reading"
     """A read waits until our state is recent enough."""
+    QUEUED = "queued"
+    """A read waits for its turn in the `ReadQueue`."""
 
 
 class PendingRequest(msgspec.Struct, eq=False):

@@ -6,7 +6,7 @@ refused. So replies must be true. A write gets `ok` or `refused` only after its 
 never will be. Once a write may be in the log, the only possible replies are `ok`, `refused` and `unknown`.
 
     a write   HELD (no coordinator, or not admitted yet)  ->  PROPOSED (on the coordinator) or FORWARDED  ->  reply
-    a read    READING (our state is too old)  ->  reply, or FORWARDED if that lasts too long
+    a read    READING (our state is too old)  ->  QUEUED, or FORWARDED if that lasts too long  ->  reply
 
 A write is *admitted* when the coordinator has checked it against the teacher's decisions and the owners of names
 (`write_admission`). A follower passes a request to the coordinator in the message FORWARD.
@@ -29,10 +29,11 @@ from coreto.core.consensus.outbox import Origin, PeerOrigin
 from coreto.core.deadlines import Deadlines
 from coreto.core.interfaces import SharedLog
 from coreto.core.server.pending_request import PendingRequest, RequestState
+from coreto.core.server.read_queue import WAIT_SECONDS_MAX, ReadQueue
 from coreto.core.server.uncertain_writes import UncertainWrites
 from coreto.core.server.write_admission import WriteAdmission
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
-from coreto.wire.log import Command, ModerateCommand, RequestKey
+from coreto.wire.log import Command, Epoch, ModerateCommand, RequestKey
 from coreto.wire.peer import Forward, ForwardReply
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import Incoming, Refused
@@ -78,7 +79,8 @@ class RequestTable:
         """The keys of the writes that we have proposed or forwarded, and that may still be committed. `_fail` gives no
         definite refusal for these."""
         self._pending: dict[int, PendingRequest] = {}
-        """All requests, by number. Each is also in one of the next five collections."""
+        """All requests, by number. Each is also in one of the next six collections."""
+        self.read_queue = ReadQueue(chat.tables.work)
         self._held: dict[int, PendingRequest] = {}
         self._reading: dict[int, PendingRequest] = {}
         self._forwarded: dict[int, PendingRequest] = {}
@@ -86,6 +88,10 @@ class RequestTable:
         self._to_propose: list[PendingRequest] = []
         self._proposed: dict[int, PendingRequest] = {}
         """By log index."""
+        self.read_count = 0
+        """How many of the pending requests are reads. Reads and writes have separate limits."""
+        self._unsent_read_seqs: dict[Epoch, int] = {}
+        """The `read_seq` of the confirmation that will be requested at the end of this turn, if there is one."""
         self._timers: Deadlines[int] = Deadlines(self._pending.__contains__)
         self._last_number = context.identity.incarnation << INCARNATION_SHIFT
         """The number of the latest request or FORWARD. A restart reuses none, because a reply may arrive late."""
@@ -114,14 +120,15 @@ class RequestTable:
         # The decoder puts a `Refused` in place of a request that is invalid.
         if isinstance(incoming.request, Refused):
             self._reply(request, "bad_request", refusal_data(incoming.request, self._catalogue))
-        elif len(self._pending) >= REQUESTS_HELD_MAX:
-            self._fail(request, "overloaded")
-        elif incoming.is_write:
+        elif incoming.is_write and len(self._pending) - self.read_count < REQUESTS_HELD_MAX:
             self._pending[request.number] = request
             self._route_write(request, now)
-        else:
+        elif not incoming.is_write and self.read_count < REQUESTS_HELD_MAX:
             self._pending[request.number] = request
+            self.read_count += 1
             self._start_read(request, now)
+        else:
+            self._fail(request, "overloaded")
 
     def on_forward_reply(self, reply: ForwardReply, now: float) -> None:
         """Pass the coordinator's reply on to the client, or hold a refused write for the next coordinator."""
@@ -191,6 +198,8 @@ class RequestTable:
             self._fail_proposals()
         if self._held:
             self._resume_held(now)
+        if self._unsent_read_seqs:
+            self._unsent_read_seqs.clear()
         if self._reading:
             for request in list(self._reading.values()):
                 self._try_read(request, now)
@@ -217,6 +226,21 @@ class RequestTable:
         for start in range(0, len(requests), BATCH_ENTRIES_MAX):
             self._propose_batch(requests[start : start + BATCH_ENTRIES_MAX], now)
 
+    def answer_reads(self, now: float) -> None:
+        """Answer this turn's share of the queued reads. Each reply reflects the state and permissions as of now."""
+        for request in self.read_queue.take_slice(now, has_writes=self._has_writes):
+            if now >= request.deadline:
+                self._fail(request, "overloaded")
+            else:
+                self._answer_read(request, now)
+
+    def next_read_at(self) -> float:
+        return self.read_queue.deadline(has_writes=self._has_writes)
+
+    @property
+    def _has_writes(self) -> bool:
+        return self._log.last.index > self._chat.applied
+
     def tick(self, now: float) -> None:
         """Handle the requests whose timer has expired."""
         for number in self._timers.pop_expired(now):
@@ -224,7 +248,10 @@ class RequestTable:
             # Timers are never cancelled, so this one may be outdated.
             if request is None or request.timer_at > now:
                 continue
-            if request.state is RequestState.READING and now < request.deadline:
+            if request.state is RequestState.QUEUED:
+                self.read_queue.remove(request)
+                self._fail(request, "overloaded")
+            elif request.state is RequestState.READING and now < request.deadline:
                 self._forward_read(request, now)  # we are still behind, and there is time to ask the coordinator
             elif request.state is RequestState.HELD or not request.incoming.is_write:
                 self._give_up(request, "no_coordinator")
@@ -416,9 +443,9 @@ class RequestTable:
                 return
             # ReadIndex (Ongaro's thesis §6.4): wait for the present commit index, and for a majority that follows us.
             request.min_index = max(request.min_index, self._consensus.commit_index)
-            request.read_seq = self._consensus.start_read_index(now)
+            request.read_seq = self._request_confirmation(now)
         self._try_read(request, now)
-        if request.number not in self._pending:
+        if request.number not in self._reading:
             return
         waits_for_majority = request.incoming.level == "linear" and request.min_index <= self._log.last.index
         if waits_for_majority:  # so it gets as much time as a write
@@ -427,8 +454,15 @@ class RequestTable:
             # If our state is still too old after `read_wait` seconds, `tick` passes the read to `_forward_read`.
             self._set_timer(request, min(now + self._settings.read_wait, request.deadline))
 
+    def _request_confirmation(self, now: float) -> int:
+        """The linear reads of one turn share a round of heartbeats, since it leaves after all of them have arrived."""
+        epoch = self._consensus.epoch
+        if epoch not in self._unsent_read_seqs:
+            self._unsent_read_seqs[epoch] = self._consensus.start_read_index(now)
+        return self._unsent_read_seqs[epoch]
+
     def _try_read(self, request: PendingRequest, now: float) -> None:
-        """Answer a read if our state is recent enough for its level."""
+        """Queue a read if our state is recent enough for its level."""
         if request.incoming.level != "local" and self._chat.applied < request.min_index:
             return
         if request.incoming.level == "linear":
@@ -437,6 +471,14 @@ class RequestTable:
                 return
             if not self._consensus.is_read_confirmed(request.read_seq):
                 return
+        # Our state only gets newer, so the read keeps its guarantee while it waits, even if we lose our role.
+        del self._reading[request.number]
+        request.state = RequestState.QUEUED
+        self._set_timer(request, min(now + WAIT_SECONDS_MAX, request.deadline))
+        if evicted := self.read_queue.add(request):
+            self._fail(evicted, "overloaded")
+
+    def _answer_read(self, request: PendingRequest, now: float) -> None:
         if request.incoming.service == "status":
             data = self._read_status(request.incoming, now)
         else:
@@ -465,7 +507,9 @@ class RequestTable:
 
     def _reply(self, request: PendingRequest, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
         """Answer a request and forget it. If `data` is bytes, it is the coordinator's reply, and is sent unchanged."""
-        self._pending.pop(request.number, None)
+        was_pending = self._pending.pop(request.number, None) is not None
+        if self.read_count and was_pending and not request.incoming.is_write:
+            self.read_count -= 1
         if self._held or self._reading or self._forwarded:  # hot path: on a busy coordinator all three are empty
             self._held.pop(request.number, None)
             self._reading.pop(request.number, None)

@@ -1,0 +1,66 @@
+"""A queue whose senders take turns (hierarchical round robin).
+
+Each item is added under a *path*, such as (computer, connection). The computers take turns, and so do the connections
+of each computer. A sender therefore gains nothing by sending more, or by opening more connections.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Hashable
+from operator import attrgetter
+from typing import Generic, TypeVar
+
+Item = TypeVar("Item")
+Path = tuple[Hashable, ...]
+
+
+class FairQueue(Generic[Item]):
+    """A tree with a FIFO queue at each leaf. All paths must have the same length."""
+
+    def __init__(self, name: Hashable = None) -> None:
+        self.size = 0
+        self._name = name
+        self._branches: OrderedDict[Hashable, FairQueue[Item]] = OrderedDict()
+        """The non-empty subtrees, starting with the one whose turn is next."""
+        self._items: deque[Item] = deque()
+
+    def add(self, path: Path, item: Item) -> None:
+        node = self
+        for name in path:
+            node.size += 1
+            if name not in node._branches:
+                node._branches[name] = FairQueue(name)
+            node = node._branches[name]
+        node.size += 1
+        node._items.append(item)
+
+    def pop(self) -> Item:
+        """Remove the oldest item of the sender whose turn it is."""
+        self.size -= 1
+        if not self._branches:
+            return self._items.popleft()
+        name, branch = self._branches.popitem(last=False)
+        if branch.size > 1:
+            self._branches[name] = branch
+        return branch.pop()
+
+    def remove(self, path: Path, item: Item) -> None:
+        self.size -= 1
+        if not path:
+            self._items.remove(item)
+            return
+        branch = self._branches[path[0]]
+        if branch.size == 1:
+            del self._branches[path[0]]
+        branch.remove(path[1:], item)
+
+    def evict(self) -> Item:
+        """Remove the newest item of the sender that has the most. On a tie, the sender whose turn is last loses."""
+        self.size -= 1
+        if not self._branches:
+            return self._items.pop()
+        branch = max(reversed(self._branches.values()), key=attrgetter("size"))
+        if branch.size == 1:
+            del self._branches[branch._name]
+        return branch.evict()

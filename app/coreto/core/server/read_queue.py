@@ -1,0 +1,81 @@
+"""Decides when each read is answered, so that reads never hold up heartbeats or writes (replication.md §8).
+
+A server has a single thread. If it answered a hundred reads in a row, its peers would take it for dead. So reads wait
+here, and each turn answers only a *slice* of them. `WorkMeter` says when the slice is used up.
+
+A read can't be interrupted, so an expensive one overruns its slice. The queue then pauses for as long as the overrun,
+but only while writes are in progress.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from math import inf
+
+from coreto.core.chat.work import REQUEST_COST, WorkMeter
+from coreto.core.server.fair_queue import FairQueue, Path
+from coreto.core.server.pending_request import PendingRequest
+
+READS_MAX = 1024
+WAIT_SECONDS_MAX = 0.9
+"""A read that has been queued for this long is refused. Even after `Settings.read_wait`, that is before the broker
+would send a copy to another server (`Settings.copy_after`), which would only add to the load."""
+SLICE_SECONDS_MIN = 0.001
+"""Short enough for all roles in a process to get a turn before their turn lock times out."""
+SLICE_SECONDS_MAX = 0.02
+READ_SHARE = 0.1
+"""A slice is this share of the previous turn, so that reads still progress when writes make the turns long."""
+PAUSE_SECONDS_MAX = 0.1
+
+
+class ReadQueue:
+    """The reads that the server is up to date enough to answer."""
+
+    def __init__(self, work: WorkMeter) -> None:
+        self._work = work
+        self._queue: FairQueue[PendingRequest] = FairQueue()
+        self._seconds_left = SLICE_SECONDS_MIN
+        """What remains of this turn's slice; negative after an overrun."""
+        self._paused_until = -inf
+        self.seconds_spent = 0.0
+        """The estimated CPU time of all reads so far."""
+
+    def add(self, request: PendingRequest) -> PendingRequest | None:
+        """Queue a read. If that overfills the queue, return the read to refuse: one from the busiest sender."""
+        self._queue.add(_path_of(request), request)
+        return self._queue.evict() if self._queue.size > READS_MAX else None
+
+    def remove(self, request: PendingRequest) -> None:
+        self._queue.remove(_path_of(request), request)
+
+    def begin_turn(self, now: float, gap: float) -> None:
+        """Start a new slice. `gap`: the seconds since the previous turn began."""
+        if not self._queue.size:
+            self._seconds_left = SLICE_SECONDS_MIN
+            return
+        if self._seconds_left < 0:
+            self._paused_until = now + min(-self._seconds_left, PAUSE_SECONDS_MAX)
+        self._seconds_left = min(max(READ_SHARE * gap, SLICE_SECONDS_MIN), SLICE_SECONDS_MAX)
+
+    def take_slice(self, now: float, *, has_writes: bool) -> Iterator[PendingRequest]:
+        """Yield the reads for this turn. The caller must answer each one before taking the next."""
+        if now < self.deadline(has_writes=has_writes):
+            return
+        while self._queue.size and self._seconds_left > 0:
+            work_before = self._work.seconds
+            yield self._queue.pop()
+            cost = REQUEST_COST + self._work.seconds - work_before
+            self._seconds_left -= cost
+            self.seconds_spent += cost
+
+    def deadline(self, *, has_writes: bool) -> float:
+        """Return the earliest time for the next slice."""
+        if not self._queue.size:
+            return inf
+        return self._paused_until if has_writes else -inf
+
+
+def _path_of(request: PendingRequest) -> Path:
+    """Services take turns too, so that a cheap `status` or `users` doesn't wait behind a hundred searches."""
+    incoming = request.incoming
+    return incoming.service, incoming.source, incoming.connection
