@@ -108,7 +108,11 @@ class Selector:
             # global interpreter lock.
             self._turn_taker.end()
             signalled = poll(0 if ready else seconds)
-            self._turn_taker.begin()
+            if ready or signalled or seconds:
+                self._turn_taker.begin()
+            else:
+                self._turn_taker.begin_leftovers()
+                signalled = poll(0)  # timers must not run before the input that has arrived meanwhile
             for descriptor, _events in signalled:
                 socket = self._sockets_by_descriptor[descriptor]
                 if socket not in ready and has_message(socket):

@@ -86,6 +86,7 @@ class ServerSockets:
         """Bind and connect all sockets; raise `AddressError` if that fails."""
         self._dialect = settings.dialect
         self._worker = worker
+        self.turn_taker = worker.turn_taker
         self._context = context
         self._configured_peers = addresses.peers
         self.ports = ServerPorts(worker, context, addresses.bind, addresses.key, addresses.owner, settings)

@@ -20,6 +20,8 @@ REMEMBERED_MAX = 10_000
 """Maximum users in memory. Above that, the half that was active least recently is forgotten."""
 BACKFILL_WORK_MAX = 30_000
 """Maximum work that one request spends on the older log. Reading one entry is one unit."""
+HURRIED_WORK_MAX = 1_000
+"""The same while other reads are waiting."""
 _WORK_OF_BATCH = 15
 
 
@@ -60,7 +62,8 @@ class Activity:
 
     def _backfill(self, log: ReplicatedLog, now: float) -> None:
         work = 0
-        while self._backfill_index and work < BACKFILL_WORK_MAX:
+        work_max = HURRIED_WORK_MAX if self._meter.is_hurried else BACKFILL_WORK_MAX
+        while self._backfill_index and work < work_max:
             entries = log.entries_in_batch_of(self._backfill_index)
             work += _WORK_OF_BATCH + len(entries)
             self._meter.seconds += BATCH_COST + ROW_COST * len(entries)

@@ -32,6 +32,7 @@ from typing import NamedTuple, Protocol, cast
 import msgspec
 
 from coreto.core.chat.chat import Chat
+from coreto.core.chat.message_cache import EntryReader
 from coreto.core.chat.tables import Tables
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
@@ -64,6 +65,8 @@ STEPS_AT_ONCE = 4
 """Maximum steps in one turn."""
 BYTES_AT_ONCE = 256 * 1024
 """Maximum bytes that the steps of one turn add and store."""
+READING_SECONDS_AT_ONCE = 0.004
+"""Maximum time that one turn spends on reading the log, which is slow if each entry has a batch of its own."""
 
 # A stored vocabulary is one string of bytes, with these separators. UTF-8 never uses them, so no term contains one.
 _TERM_SEPARATOR = b"\xfe"
@@ -417,9 +420,11 @@ class Indexer:
         self._resume()
         segment_at_start = self._growing
         size = 0
+        work = self._chat.tables.work
+        work_limit = work.seconds + READING_SECONDS_AT_ONCE
         for _step in range(STEPS_AT_ONCE):
-            if self._is_behind and size < BYTES_AT_ONCE:
-                size += self._add_step(BYTES_AT_ONCE - size)
+            if self._is_behind and size < BYTES_AT_ONCE and work.seconds < work_limit:
+                size += self._add_step(BYTES_AT_ONCE - size, work_limit)
         # Only a segment that got full was stored, and then a new one has taken its place.
         return self._growing is not segment_at_start
 
@@ -449,19 +454,21 @@ class Indexer:
         self._growing.store(self._chat.tables)
         self._last_saved = self._growing.last
 
-    def _add_step(self, bytes_max: int) -> int:
-        """Return the bytes that were added and stored; stop early when they reach `bytes_max`."""
+    def _add_step(self, bytes_max: int, work_limit: float) -> int:
+        """Return the bytes that were added and stored; stop early at `bytes_max`, or at `work_limit`."""
         segment = self._growing
         size = 0
-        for _index, entry in self._log.entries(segment.last + 1, segment.last + self._step):
-            text = searchable_text(entry)
+        reader = EntryReader(self._log, self._chat.tables)
+        work = self._chat.tables.work
+        for index in range(segment.last + 1, segment.last + self._step + 1):
+            text = searchable_text(reader.entry(index))
             segment.add(text)
             size += len(text.words) if text else 0
             if segment.is_full:
                 self._store()
                 self._growing = GrowingSegment(segment.last + 1, self._segment_entries)
                 return size + segment.size
-            if size >= bytes_max:
+            if size >= bytes_max or work.seconds >= work_limit:
                 break
         return size
 

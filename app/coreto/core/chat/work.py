@@ -26,3 +26,5 @@ class WorkMeter:
 
     def __init__(self) -> None:
         self.seconds = 0.0
+        self.is_hurried = False
+        """Whether other reads are waiting, so that optional work should be kept short."""

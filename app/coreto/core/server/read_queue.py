@@ -22,9 +22,9 @@ WAIT_SECONDS_MAX = 0.9
 would send a copy to another server (`Settings.copy_after`), which would only add to the load."""
 SLICE_SECONDS_MIN = 0.001
 """Short enough for all roles in a process to get a turn before their turn lock times out."""
-SLICE_SECONDS_MAX = 0.02
+SLICE_SECONDS_MAX = 0.01
 READ_SHARE = 0.1
-"""A slice is this share of the previous turn, so that reads still progress when writes make the turns long."""
+"""A slice is this share of the time since the previous one, so that reads still progress when writes make the turns long."""
 PAUSE_SECONDS_MAX = 0.1
 
 
@@ -37,6 +37,8 @@ class ReadQueue:
         self._seconds_left = SLICE_SECONDS_MIN
         """What remains of this turn's slice; negative after an overrun."""
         self._paused_until = -inf
+        self.is_cpu_contended = False
+        """Set by the driver while another role in its process is busy. Reads then wait until a full slice is due."""
         self.seconds_spent = 0.0
         """The estimated CPU time of all reads so far."""
 
@@ -55,14 +57,18 @@ class ReadQueue:
             return
         if self._seconds_left < 0:
             self._paused_until = now + min(-self._seconds_left, PAUSE_SECONDS_MAX)
-        self._seconds_left = min(max(READ_SHARE * gap, SLICE_SECONDS_MIN), SLICE_SECONDS_MAX)
+        earned_seconds = max(self._seconds_left, 0.0) + READ_SHARE * gap
+        self._seconds_left = min(max(earned_seconds, SLICE_SECONDS_MIN), SLICE_SECONDS_MAX)
 
     def take_slice(self, now: float, *, has_writes: bool) -> Iterator[PendingRequest]:
         """Yield the reads for this turn. The caller must answer each one before taking the next."""
         if now < self.deadline(has_writes=has_writes):
             return
+        if self.is_cpu_contended and self._seconds_left < SLICE_SECONDS_MAX:
+            return
         while self._queue.size and self._seconds_left > 0:
             work_before = self._work.seconds
+            self._work.is_hurried = self._queue.size > 1
             yield self._queue.pop()
             cost = REQUEST_COST + self._work.seconds - work_before
             self._seconds_left -= cost
