@@ -17,7 +17,7 @@ class UnfitReason(msgspec.Struct, frozen=True):
 
     cause: str
     seconds: float = 0.0
-    """For a slow voter: how long it would delay a write as the coordinator."""
+    """For a slow voter: how long a write would take with it as the coordinator."""
     best_seconds: float = 0.0
     """The same for the fastest other voter."""
 
@@ -45,6 +45,8 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     reaches_proxy: bool
     own_seconds: float
     """The delay of its own disk and processor."""
+    sync_seconds: float = 0.0
+    """The part of `own_seconds` that delays a write but not a ping; 0 from releases before 0.12."""
     broker_seconds: float = 0.0
     """The delay of its link to the broker."""
     write_seconds: float

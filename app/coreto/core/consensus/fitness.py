@@ -60,8 +60,7 @@ def is_better(vitals: Vitals, other: Vitals) -> bool:
 
 def find_unfit_reason(own: Vitals, peers: Collection[Vitals], margin: Margin) -> UnfitReason | None:
     """Return why this round is bad, or None if it is good (F2)."""
-    electable = [peer for peer in peers if peer.is_eligible and peer.reaches_majority]
-    comparable = [peer for peer in electable if peer.unreached <= own.unreached]
+    comparable = _alternatives(own, peers)
     for destination in DESTINATIONS:
         if any(destination in own.unreached - peer.unreached for peer in comparable):
             return UnfitReason(destination)
@@ -75,6 +74,17 @@ def find_unfit_reason(own: Vitals, peers: Collection[Vitals], margin: Margin) ->
     if margin.is_exceeded(own.local_seconds, best_seconds):
         return UnfitReason(own.slowest_part, own.local_seconds, best_seconds)
     return None
+
+
+def _alternatives(own: Vitals, peers: Collection[Vitals]) -> list[Vitals]:
+    """Return the peers that could coordinate, and that reach everything we reach."""
+    return [peer for peer in peers if peer.is_eligible and peer.reaches_majority and peer.unreached <= own.unreached]
+
+
+def _with_write_times(cause: str, own: Vitals, peers: Collection[Vitals]) -> UnfitReason:
+    """Users are shown the times of whole writes, even if only the local parts were compared."""
+    best_seconds = min((peer.write_seconds for peer in _alternatives(own, peers)), default=own.write_seconds)
+    return UnfitReason(cause, own.write_seconds, best_seconds)
 
 
 def choose_successor(own: Vitals, peers: Mapping[str, Vitals]) -> str:
@@ -164,11 +174,13 @@ class Fitness:
         self, own: Vitals, peers: Collection[Vitals], seconds: float, now: float, delays: Mapping[str, float]
     ) -> None:
         """Judge a round that has lasted for `seconds`. `delays`: the seconds that each of our parts adds to a write."""
-        reason = self._continuing_reason(own, peers, delays)
+        reason = self._continuing_reason(own, delays)
         if reason is None:
             reason = find_unfit_reason(own, peers, TO_STAY_BEHIND if self.is_unfit else TO_FALL_BEHIND)
             if reason is not None:
                 self._normal_seconds = reason.best_seconds
+        if reason is not None and reason.is_slowness:
+            reason = _with_write_times(reason.cause, own, peers)
         self._debounce.on_round(seconds, now, is_bad=reason is not None)
         self.reason = (reason or self.reason) if self._debounce.is_lasting else None
         self.displayed_reason = self.reason if self._is_displayed(now) else None
@@ -180,15 +192,12 @@ class Fitness:
         return self._debounce.is_displayed(now)
 
     def _continuing_reason(
-        self, own: Vitals, peers: Collection[Vitals], delays: Mapping[str, float]
+        self, own: Vitals, delays: Mapping[str, float]
     ) -> UnfitReason | None:
-        """Return why we are unfit, with the latest figures, unless that cause has ended."""
+        """Return why we are unfit, unless that cause has ended."""
         if self.reason is None:
             return None
         cause = self.reason.cause
         if not self.reason.is_slowness:
             return self.reason if cause in own.unreached else None
-        if not TO_STAY_BEHIND.is_exceeded(delays[cause], self._normal_seconds):
-            return None
-        best_seconds = min((peer.local_seconds for peer in peers), default=self.reason.best_seconds)
-        return UnfitReason(cause, own.write_seconds, best_seconds)
+        return self.reason if TO_STAY_BEHIND.is_exceeded(delays[cause], self._normal_seconds) else None

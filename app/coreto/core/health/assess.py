@@ -7,7 +7,7 @@ supervisor reports which programs run, and the reference lists the servers that 
 
 The conclusions rest on replies, so a real firewall gives the same service and the same voters as the injected fault
 `/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without a
-coordinator, and a slow disk while no coordinator reports its measurements.
+coordinator, and a slow disk that no write has revealed yet.
 
 `state` defines the possible results. Begin at `_Assessment.state`, then read `_service` and `_voter`. A *blank* voter
 is one that has returned with an empty disk. It has a voter's name, but reports the role "learner", and cannot vote yet.
@@ -17,9 +17,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from coreto.core.consensus.fitness import TO_FALL_BEHIND, TO_STAY_BEHIND
 from coreto.core.health.links import Links
 from coreto.core.health.observations import BrokerPath, Copy, Observations, Processes, ProcessState, ServerStatus
-from coreto.core.health.state import ClusterState, Service, Voter, VoterState
+from coreto.core.health.state import SLOW_WRITE_SECONDS, ClusterState, Service, Voter, VoterState
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Halted
 from coreto.wire.vitals import UnfitReason
@@ -119,7 +120,7 @@ class _Assessment:
             slow_disks=tuple(slow_disks),
             disk_seconds=max(slow_disks.values(), default=0.0),
             slow_writes=self._coordinator.slow_writes if self._coordinator else None,
-            unfit={name: reason for name in alive if (reason := self._unfit_reason(name))},
+            unfit=self._blamed_voters(alive),
             warnings=self._report.warnings,
         )
 
@@ -381,6 +382,13 @@ class _Assessment:
             return None
         return self._statuses.get(name, self._coordinator).unfit.get(name)
 
+    def _blamed_voters(self, alive: Collection[str]) -> dict[str, UnfitReason]:
+        """Return the unfit voters, except those that merely share a slow network with all others."""
+        reasons = {name: reason for name in alive if (reason := self._unfit_reason(name))}
+        if len(alive) < len(self._voter_names):
+            return reasons  # writes may be slow everywhere only because every majority needs the slow voter
+        return {name: reason for name, reason in reasons.items() if not _is_due_to_shared_network(reason)}
+
     def _usual_silence(self, name: str) -> float:
         """Return the seconds for which the coordinator may not hear a live voter.
 
@@ -390,7 +398,8 @@ class _Assessment:
         assert self._coordinator is not None
         reasons = [reason for end in (name, self._coordinator.name) if (reason := self._unfit_reason(end))]
         delays = [2 * reason.seconds for reason in reasons]
-        if any(reason.cause == "links" for reason in reasons):
+        slow_parts = self._coordinator.slow_writes.causes if self._coordinator.slow_writes else {}
+        if slow_parts.get(name) == "links" or any(reason.cause == "links" for reason in reasons):
             delays.append(RETRANSMISSION_SECONDS)
         return HEARD_SECONDS + max(delays, default=0.0)
 
@@ -495,11 +504,10 @@ class _Assessment:
 
     def _slow_disks(self, voters: Mapping[str, Voter]) -> dict[str, float]:
         """Return the voters with a disk so slow that a write may time out, and for how long it waits."""
-        if self._coordinator is None or not self._coordinator.measures_writes:
-            return {name: self._report.disk_delays[name] for name in self._injected_slow_disks(voters)}
-        measured = self._coordinator.slow_writes
+        measured = self._coordinator.slow_writes if self._coordinator else None
         if measured is None or measured.seconds < 2 * SLOW_DISK_SECONDS:  # a write may wait for two syncs
-            return {}
+            # In a silent chat, the servers have no syncs to measure.
+            return {name: self._report.disk_delays[name] for name in self._injected_slow_disks(voters)}
         return {name: measured.seconds for name, part in measured.causes.items() if part == "disk"}
 
     def _injected_slow_disks(self, voters: Mapping[str, Voter]) -> tuple[str, ...]:
@@ -511,6 +519,15 @@ class _Assessment:
         has_quick_majority = 2 * (len(usable_names) - len(slow_names)) > len(voters)
         coordinator = self._coordinator.name if self._coordinator else ""
         return tuple(name for name in slow_names if name == coordinator or not has_quick_majority)
+
+
+def _is_due_to_shared_network(reason: UnfitReason) -> bool:
+    """On a slow network, the voter on the broker's machine saves one of a write's two round trips. That makes it the
+    best coordinator, but it doesn't mean that anything is wrong with the other machines."""
+    is_slow_everywhere = reason.best_seconds > TO_STAY_BEHIND.extra_seconds
+    margin = TO_FALL_BEHIND._replace(extra_seconds=SLOW_WRITE_SECONDS)
+    stands_out = margin.is_exceeded(reason.seconds, reason.best_seconds)
+    return reason.cause == "links" and is_slow_everywhere and not stands_out
 
 
 def _current_processes(observations: Observations, processes: Processes | None) -> dict[str, ProcessState]:

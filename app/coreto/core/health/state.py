@@ -170,6 +170,11 @@ class ClusterState(msgspec.Struct, frozen=True):
         return self.writes == "stored" and (has_slow_coordinator or has_slow_writes)
 
     @property
+    def has_tolerable_delay(self) -> bool:
+        """Whether `slow_writes` is only a remark: no voter stands out, and the chat is still usable."""
+        return self.slow_writes is not None and self.slow_writes.seconds < SLOW_WRITE_SECONDS and not self.unfit
+
+    @property
     def majority(self) -> int:
         return len(self.voters) // 2 + 1
 
@@ -264,7 +269,7 @@ class ClusterState(msgspec.Struct, frozen=True):
             self.cut_from_reference,
             self.false_announcement,
             self.slow_disks,
-            self.slow_writes,
+            self.slow_writes and not self.has_tolerable_delay,
             self.unfit,
             self.warnings,
         )

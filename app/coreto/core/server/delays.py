@@ -48,6 +48,8 @@ class OwnDelays:
         """`sleep_max`: the longest time for which a healthy server sleeps."""
         self.disk_seconds = 0.0
         """How long a write waits for the disk. It keeps its value until the next sync."""
+        self.sync_seconds = 0.0
+        """The part of `disk_seconds` that is the write's own sync. A probe doesn't wait for that."""
         self.processor_seconds = 0.0
         """How long the server stands still at a time, not counting its syncs."""
         self.requests_per_round = 0.0
@@ -85,6 +87,8 @@ class OwnDelays:
         self.processor_seconds = sum(each.longest_stop * each.share_of_window(now) for each in window)
         self.requests_per_round = sum(each.request_count * each.share_of_window(now) for each in window)
         if ended.sync_count:
+            sync_count = sum(each.sync_count for each in window)
+            self.sync_seconds = sum(each.sync_seconds for each in window) / sync_count
             self.disk_seconds = self._disk_wait(now)
             self.synced_at = now
 
@@ -97,8 +101,7 @@ class OwnDelays:
         window = self._window
         span = now - window[0].began_at
         rest_of_other_sync = sum(each.sync_squares for each in window) / (2 * span)
-        own_sync = sum(each.sync_seconds for each in window) / sum(each.sync_count for each in window)
-        return rest_of_other_sync + own_sync
+        return rest_of_other_sync + self.sync_seconds
 
 
 class RoundTrips:

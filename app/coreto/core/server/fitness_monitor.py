@@ -15,7 +15,7 @@ import msgspec
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.fitness import TO_FALL_BEHIND, Debounce, Fitness, choose_successor, is_better
+from coreto.core.consensus.fitness import LASTING_SECONDS, TO_FALL_BEHIND, Debounce, Fitness, choose_successor, is_better
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.replica import Replica
 from coreto.core.server.delays import FRESH_SECONDS, OwnDelays, PeerDelays
@@ -63,6 +63,8 @@ class FitnessMonitor:
         self._slowness = Debounce()
         """Whether our estimate is lastingly slow in itself, however it compares with those of the peers."""
         self._slow_writes: SlowWrites | None = None
+        self._slow_rounds: dict[float, SlowWrites] = {}
+        """The estimates of the recent slow rounds, by time."""
         self._round_began_at = -inf
         self._requests_before_round = 0
         self._peer_needs_pings_until = -inf
@@ -189,6 +191,7 @@ class FitnessMonitor:
             reaches_broker=estimate.reaches_broker,
             reaches_proxy=self.proxy_outage.reaches_proxy,
             own_seconds=estimate.own_seconds,
+            sync_seconds=self.own_delays.sync_seconds,
             broker_seconds=estimate.broker_seconds,
             write_seconds=estimate.seconds,
             slowest_part=estimate.slowest_part,
@@ -200,8 +203,13 @@ class FitnessMonitor:
         limit = PROMPT_SECONDS if self._slowness.is_lasting else TO_FALL_BEHIND.extra_seconds
         is_slow = estimate.seconds > limit
         self._slowness.on_round(seconds, now, is_bad=is_slow)
-        if is_slow:
-            self._slow_writes = SlowWrites(estimate.seconds, estimate.causes(self._log.name_of(self._me)))
+        if not is_slow:
+            return
+        rounds = {time: report for time, report in self._slow_rounds.items() if time > now - LASTING_SECONDS}
+        rounds[now] = SlowWrites(estimate.seconds, estimate.causes(self._log.name_of(self._me)))
+        self._slow_rounds = rounds
+        # Report the median round, since a single retransmission can double an estimate.
+        self._slow_writes = sorted(rounds.values(), key=lambda report: report.seconds)[len(rounds) // 2]
 
     def _act_on_verdict(self, vitals: Vitals, peers: dict[str, Vitals], now: float) -> None:
         replica = self._replica

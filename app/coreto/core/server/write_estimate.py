@@ -42,22 +42,31 @@ class WriteEstimate:
         processor_seconds = max(0.0, own.processor_seconds - load_seconds)
         self.own_seconds = own.disk_seconds + processor_seconds
 
+        self.reaches_broker = broker.is_answering(now, own.seconds)
+        self.reaches_majority = len(peers) >= followers_needed
+        self._has_spare_peer = len(peers) > followers_needed
+        self._peers = {name: peer.latest for name, peer in peers.items()}
+
         def net_round_trip(link: RoundTrips) -> float:
             """An answer waits in our socket while we are busy. That time must not count twice."""
-            return max(0.0, link.mean_seconds(now) - self.own_seconds - load_seconds)
+            busy_seconds = self.own_seconds - own.sync_seconds + load_seconds
+            return max(0.0, link.mean_seconds(now) - busy_seconds)
 
-        self.reaches_broker = broker.is_answering(now, own.seconds)
-        self.broker_seconds = net_round_trip(broker) if self.reaches_broker else 0.0
-        self.reaches_majority = len(peers) >= followers_needed
-
-        self._peers = {name: peer.latest for name, peer in peers.items()}
-        round_trips = {name: net_round_trip(peer.round_trips) for name, peer in peers.items()}
+        broker_trip = net_round_trip(broker) if self.reaches_broker else 0.0
+        self._round_trips = {name: net_round_trip(peer.round_trips) for name, peer in peers.items()}
         # A ping waits for a busy peer too, but needs no sync of its own.
-        self._acknowledgements = {name: max(round_trips[name], self._peers[name].own_seconds) for name in peers}
+        self._acknowledgements = {
+            name: max(self._round_trips[name] + peer.sync_seconds, peer.own_seconds)
+            for name, peer in self._peers.items()
+        }
         self._majority_seconds = _slowest_of_fastest(list(self._acknowledgements.values()), followers_needed)
-        self.seconds = self.broker_seconds + max(self.own_seconds, self._majority_seconds)
+        self.seconds = broker_trip + max(self.own_seconds, self._majority_seconds)
 
-        unexplained_by_peers = [round_trips[name] - self._peers[name].local_seconds for name in peers]
+        # A probe that leaves just before a sync waits for all of it. So blame a link only for the delay beyond that.
+        self.broker_seconds = max(0.0, broker_trip - own.sync_seconds)
+        unexplained_by_peers = [
+            self._round_trips[name] - own.sync_seconds - peer.local_seconds for name, peer in self._peers.items()
+        ]
         link_seconds = self.broker_seconds + max(0.0, _slowest_of_fastest(unexplained_by_peers, followers_needed))
         self.delays = {"processor": processor_seconds, "disk": own.disk_seconds, "links": link_seconds}
         """The delays of our own parts, as opposed to those of the peers."""
@@ -71,6 +80,8 @@ class WriteEstimate:
 
     def causes(self, own_name: str) -> dict[str, str]:
         """Return the slow part of each program that a write waits for, by name."""
+        if self._is_whole_network_slow():
+            return dict.fromkeys(sorted([own_name, *self._peers]), "links")
         causes = {}
         if self._majority_seconds > PROMPT_SECONDS:
             causes = {name: peer.slowest_part for name, peer in self._peers.items() if self._is_to_blame(name, peer)}
@@ -79,6 +90,15 @@ class WriteEstimate:
         elif not causes or sum(self.delays.values()) > OWN_SHARE * self.seconds:
             causes[own_name] = self.slowest_part
         return dict(sorted(causes.items()))
+
+    def _is_whole_network_slow(self) -> bool:
+        """Whether even our best link is slower than any machine, and no other voter could write promptly either."""
+        if not self._has_spare_peer:
+            return False  # one slow machine would look the same
+        peers = self._peers.values()
+        slowest_machine = max(self.own_seconds, *(peer.own_seconds for peer in peers))
+        has_slow_links = min(self._round_trips.values()) > max(slowest_machine, OWN_SHARE * self.seconds)
+        return has_slow_links and min(peer.write_seconds for peer in peers) > PROMPT_SECONDS
 
     def _is_to_blame(self, name: str, peer: Vitals) -> bool:
         return min(self._acknowledgements[name], peer.local_seconds) > PROMPT_SECONDS

@@ -48,6 +48,8 @@ def waiting_text(state: ClusterState) -> str:
     status = state.statuses[name]
     if status.preempts is False:
         return _("{who} has a higher rank, but handovers are switched off.", who=name)
+    if name in status.unfit:  # the whole network is slow, so `state` blames no single voter
+        return _("{who} has a higher rank, but a slower route to the broker.", who=name)
     if status.handover_delay is None:
         return ""
     template = N_("{who} has a higher rank, and takes over after {time} without trouble.")

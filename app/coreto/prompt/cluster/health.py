@@ -139,8 +139,9 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
     if state.writes == "misrouted":  # `view.problem` leaves out the cause, to fit the status line
         template = N_("the broker gets no answer from the coordinator {name}: messages that go through it may fail")
         worst_problem = _(template, name=view.coordinator)
+    slowness = "" if state.has_tolerable_delay else _slowness_of(state)
     return tuple(
-        filter(None, (worst_problem, _slowness_of(state), *voter_problems, *_lesser_problems(view, names_servers=True)))
+        filter(None, (worst_problem, slowness, *voter_problems, *_lesser_problems(view, names_servers=True)))
     )
 
 
