@@ -5,7 +5,7 @@ A driver provides the stored log, the tables, and random numbers. `core.consensu
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 import msgspec
@@ -47,6 +47,9 @@ class LogView(Protocol):
 
     def batch_at(self, index: int) -> Batch | None:
         """Return the batch that contains `index`, or None if there is none."""
+
+    def single_entry_batches(self, indexes: Sequence[int]) -> list[Batch]:
+        """Return the batches that consist of just one of these entries. Much faster than `batch_at` for each."""
 
     def configs(self) -> list[tuple[int, Config]]:
         """Return every configuration in the log with its index, in order."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from operator import itemgetter
 
 from coreto.core.chat.tables import TABLES
@@ -202,6 +202,9 @@ class Disk:
         follows."""
         is_followed = position + 1 < len(self.batches) and self.batches[position + 1].first not in self.damaged
         return self.damaged[self.batches[position].first] or is_followed
+
+    def single_entry_batches(self, indexes: Sequence[int]) -> list[Batch]:
+        return [batch for batch in map(self.batch_at, indexes) if batch is not None and batch.count == 1]
 
     def configs(self) -> list[tuple[int, Config]]:
         return list(self._configs)

@@ -76,6 +76,14 @@ class StoredLog:
         batch = self._select_batch("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
         return batch if batch is not None and index <= batch.last else None
 
+    def single_entry_batches(self, indexes: Sequence[int]) -> list[Batch]:
+        """Return the batches that consist of just one of these entries; raise `DamageError` if one is damaged."""
+        # SQLite caches a statement for each number of parameters, so pad that to a power of two.
+        padded_count = 1 << (len(indexes) - 1).bit_length()
+        parameters = (*indexes, *[0] * (padded_count - len(indexes)))
+        clause = f"WHERE first IN ({', '.join('?' * padded_count)}) AND count = 1"
+        return list(map(_verified_batch, self._select_rows(clause, parameters)))
+
     def configs(self) -> list[tuple[int, Config]]:
         """Return every configuration with its index; raise `DamageError` if a row with a configuration is damaged."""
         return [

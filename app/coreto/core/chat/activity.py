@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from math import inf
 
-from coreto.core.chat.work import BATCH_COST, ROW_COST, WorkMeter
+from coreto.core.chat.entry_reader import EntryReader
+from coreto.core.chat.work import ITEM_COST, ROW_COST, WorkMeter
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import Command
 from coreto.wire.services import USER_FIELDS
@@ -19,10 +20,9 @@ ACTIVE_SECONDS = 600.0
 REMEMBERED_MAX = 10_000
 """Maximum users in memory. Above that, the half that was active least recently is forgotten."""
 BACKFILL_WORK_MAX = 30_000
-"""Maximum work that one request spends on the older log. Reading one entry is one unit."""
-HURRIED_WORK_MAX = 1_000
+"""Maximum work that one request spends on the older log. The unit is `ITEM_COST`."""
+HURRIED_WORK_MAX = 3_000
 """The same while other reads are waiting."""
-_WORK_OF_BATCH = 15
 
 
 class Activity:
@@ -61,18 +61,14 @@ class Activity:
         return sorted(self._last_writes, key=self._last_writes.__getitem__, reverse=True)
 
     def _backfill(self, log: ReplicatedLog, now: float) -> None:
-        work = 0
-        work_max = HURRIED_WORK_MAX if self._meter.is_hurried else BACKFILL_WORK_MAX
-        while self._backfill_index and work < work_max:
-            entries = log.entries_in_batch_of(self._backfill_index)
-            work += _WORK_OF_BATCH + len(entries)
-            self._meter.seconds += BATCH_COST + ROW_COST * len(entries)
-            first = min(entries)
-            for index in range(self._backfill_index, first - 1, -1):
-                entry = entries[index]
-                if isinstance(entry.body, Command) and entry.body.user not in self._last_writes:
-                    self.record(index, entry.time, entry.body)
-            self._backfill_index = first - 1 if _is_recent(entries[first].time, now) else 0
+        meter = self._meter
+        work_limit = meter.seconds + ITEM_COST * (HURRIED_WORK_MAX if meter.is_hurried else BACKFILL_WORK_MAX)
+        for index, entry in EntryReader(log, meter).entries(range(self._backfill_index, 0, -1)):
+            if isinstance(entry.body, Command) and entry.body.user not in self._last_writes:
+                self.record(index, entry.time, entry.body)
+            self._backfill_index = index - 1 if _is_recent(entry.time, now) else 0
+            if not self._backfill_index or meter.seconds >= work_limit:
+                return
 
 
 def _is_recent(time: float, now: float) -> bool:

@@ -10,14 +10,16 @@ from __future__ import annotations
 import sys
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Iterator
+from itertools import takewhile
 from typing import Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 
+from coreto.core.chat.entry_reader import PREFETCH_MAX, EntryReader
 from coreto.core.chat.replies import message_row
 from coreto.core.chat.stored_messages import MessageLocation
 from coreto.core.chat.tables import Tables
-from coreto.core.chat.work import BATCH_COST, CHARACTER_COST, ITEM_COST, ROW_COST
+from coreto.core.chat.work import CHARACTER_COST, ROW_COST
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import Command, Entry
 from coreto.wire.names import comparable
@@ -27,7 +29,6 @@ MESSAGE_BYTES_MAX = 3 * 1024 * 1024
 SEARCH_BYTES_MAX = 512 * 1024
 ITEM_BYTES = 400
 """The memory that a cached item needs in addition to its texts."""
-LOCATIONS_PER_QUERY = 128
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_row = msgspec.msgpack.Decoder(dict[str, Any]).decode
@@ -99,35 +100,37 @@ class MessageCache:
 
         Stop at the first message whose log index is `after_index` or lower.
         """
-        reader = EntryReader(log, self._tables)
-        indexes: dict[int, int] = {}
+        loading: Iterator[CachedMessage] = iter(())
         for seq in seqs:
-            message = self._messages.get((key, seq))
+            message = next(loading, None) or self._messages.get((key, seq))
             if message is None:
-                if seq not in indexes:
-                    indexes = self._locate(key, range(seq, seqs.stop, seqs.step)[:LOCATIONS_PER_QUERY])
-                if seq not in indexes:
-                    return  # the table is damaged, and the scrub will have it rebuilt
-                message = self._load((key, seq), MessageLocation(seq, indexes[seq]), reader)
-            if message.log_index <= after_index:
+                loading = self._load_run(key, range(seq, seqs.stop, seqs.step), log, after_index)
+                message = next(loading, None)
+            if message is None or message.log_index <= after_index:
                 return
             yield message
 
     def at(self, locations: Iterable[MessageLocation], log: ReplicatedLog) -> Iterator[CachedMessage]:
-        reader = EntryReader(log, self._tables)
-        for location in locations:
-            yield self._messages.get(location.log_index) or self._load(location.log_index, location, reader)
+        reader = EntryReader(log, self._work)
+        for seq, index in locations:
+            yield self._messages.get(index) or self._store(index, seq, index, reader.entry(index))
 
-    def _locate(self, key: str, seqs: range) -> dict[int, int]:
-        """Return the log index of each of these messages."""
-        lowest = min(seqs[0], seqs[-1])
-        bounds = (key, lowest - 1), (key, lowest + len(seqs))
-        rows = self._tables.scan("messages", (key,), after=bounds[0], before=bounds[1], limit=len(seqs))
-        return {int(seq): int(index) for (_key, seq), (index,) in rows}
+    def _load_run(self, key: str, seqs: range, log: ReplicatedLog, after_index: int) -> Iterator[CachedMessage]:
+        """Load the first few of these messages, up to the next one that is cached."""
+        missing = list(takewhile(lambda seq: self._messages.get((key, seq)) is None, seqs[:PREFETCH_MAX]))
+        after, before = (key, min(missing) - 1), (key, max(missing) + 1)
+        rows = self._tables.scan(
+            "messages", (key,), after=after, before=before, limit=len(missing), reverse=seqs.step < 0
+        )
+        seq_by_index = {}
+        for (_key, seq), (index,) in rows:
+            seq_by_index[int(index)] = int(seq)
+            if int(index) <= after_index:
+                break
+        for index, entry in EntryReader(log, self._work).entries(list(seq_by_index)):
+            yield self._store((key, seq_by_index[index]), seq_by_index[index], index, entry)
 
-    def _load(self, cache_key: Hashable, location: MessageLocation, reader: EntryReader) -> CachedMessage:
-        seq, index = location
-        entry = reader.entry(index)
+    def _store(self, cache_key: Hashable, seq: int, index: int, entry: Entry) -> CachedMessage:
         command = entry.body
         assert isinstance(command, Command), index
         message = CachedMessage(index, command.user, comparable(command.text), _encode(message_row(seq, index, entry)))
@@ -135,21 +138,3 @@ class MessageCache:
         self._messages.put(cache_key, message, size)
         self._work.seconds += 2 * ROW_COST + CHARACTER_COST * len(command.text)
         return message
-
-
-class EntryReader:
-    """Reads log entries during one request. It keeps the latest batch, since the next entry is often in it too.
-
-    A batch may end with uncommitted entries that are replaced later, so a reader must not outlive its request.
-    """
-
-    def __init__(self, log: ReplicatedLog, tables: Tables) -> None:
-        self._log = log
-        self._work = tables.work
-        self._batch: dict[int, Entry] = {}
-
-    def entry(self, index: int) -> Entry:
-        if index not in self._batch:
-            self._batch = self._log.entries_in_batch_of(index)
-            self._work.seconds += BATCH_COST + ITEM_COST * len(self._batch)
-        return self._batch[index]

@@ -21,7 +21,8 @@ from typing import Any
 
 from coreto.core.chat.channels import ChannelRow, identity_of
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.message_cache import ITEM_BYTES, EntryReader, ScannedBlock
+from coreto.core.chat.entry_reader import EntryReader
+from coreto.core.chat.message_cache import ITEM_BYTES, ScannedBlock
 from coreto.core.chat.moderation import hidden_until, is_hidden
 from coreto.core.chat.replies import is_readable, message_bytes, message_row
 from coreto.core.chat.topics import channel_exists, find_channel
@@ -81,7 +82,7 @@ class _Search:
         self._cache = chat.messages
         self._channels_by_old_name: dict[str, list[str]] = {}
         self._renamed_channels_cache: list[str] | None = None
-        self._reader = EntryReader(log, chat.tables)
+        self._reader = EntryReader(log, self._meter)
 
     def matches(self) -> Iterator[dict[str, Any]]:
         """Yield matching messages, the newest first, until the work is used up."""
@@ -122,8 +123,8 @@ class _Search:
         if block.last >= last:
             return block
         words_by_index = dict(block.words_by_index)
-        for index in range(block.last + 1, last + 1):
-            if text := searchable_text(self._reader.entry(index)):
+        for index, entry in self._reader.entries(range(block.last + 1, last + 1)):
+            if text := searchable_text(entry):
                 words_by_index[index] = text.words
                 self._meter.seconds += CHARACTER_COST * len(text.words)
         block = ScannedBlock(last, words_by_index)

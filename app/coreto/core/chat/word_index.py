@@ -32,7 +32,7 @@ from typing import NamedTuple, Protocol, cast
 import msgspec
 
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.message_cache import EntryReader
+from coreto.core.chat.entry_reader import EntryReader
 from coreto.core.chat.tables import Tables
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
@@ -65,7 +65,7 @@ STEPS_AT_ONCE = 4
 """Maximum steps in one turn."""
 BYTES_AT_ONCE = 256 * 1024
 """Maximum bytes that the steps of one turn add and store."""
-READING_SECONDS_AT_ONCE = 0.004
+READING_SECONDS_AT_ONCE = 0.003
 """Maximum time that one turn spends on reading the log, which is slow if each entry has a batch of its own."""
 
 # A stored vocabulary is one string of bytes, with these separators. UTF-8 never uses them, so no term contains one.
@@ -458,10 +458,10 @@ class Indexer:
         """Return the bytes that were added and stored; stop early at `bytes_max`, or at `work_limit`."""
         segment = self._growing
         size = 0
-        reader = EntryReader(self._log, self._chat.tables)
         work = self._chat.tables.work
-        for index in range(segment.last + 1, segment.last + self._step + 1):
-            text = searchable_text(reader.entry(index))
+        indexes = range(segment.last + 1, segment.last + self._step + 1)
+        for _index, entry in EntryReader(self._log, work).entries(indexes):
+            text = searchable_text(entry)
             segment.add(text)
             size += len(text.words) if text else 0
             if segment.is_full:

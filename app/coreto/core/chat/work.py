@@ -15,6 +15,8 @@ ROW_COST = 2e-6
 """Fetching a table row, or adding a row to a reply."""
 BATCH_COST = 20e-6
 """Fetching and verifying a log batch."""
+PREFETCH_COST = 8e-6
+"""The same if one query fetches many."""
 ITEM_COST = 0.5e-6
 """Decoding a log entry, or examining an item that is already in memory."""
 CHARACTER_COST = 0.1e-6

@@ -191,9 +191,7 @@ class Fitness:
             return now < self._debounce.last_seen_at + DISPLAY_SECONDS
         return self._debounce.is_displayed(now)
 
-    def _continuing_reason(
-        self, own: Vitals, delays: Mapping[str, float]
-    ) -> UnfitReason | None:
+    def _continuing_reason(self, own: Vitals, delays: Mapping[str, float]) -> UnfitReason | None:
         """Return why we are unfit, unless that cause has ended."""
         if self.reason is None:
             return None

@@ -12,7 +12,7 @@ some more for fast reads. Older batches are read from disk. For example:
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from coreto.core.effects import LogChange, TruncateFrom
@@ -190,6 +190,13 @@ class ReplicatedLog:
         """Return the entries of the batch that contains `index`, as a dict from index to entry."""
         batch = self._batch_at(index)
         return dict(enumerate(batch.entries(), batch.first)) if batch else {}
+
+    def prefetch(self, indexes: Iterable[int]) -> dict[int, Entry]:
+        """Return those of the entries that one query can fetch from disk: the ones with a batch of their own."""
+        end = min([self.durable_index + 1, *self._window_starts[:1]])
+        on_disk = [index for index in indexes if index < end]
+        batches = self._stored_log.single_entry_batches(on_disk) if on_disk else []
+        return {batch.first: batch.entries()[0] for batch in batches}
 
     def entries(self, first: int, last: int) -> Iterator[tuple[int, Entry]]:
         """Yield the entries from index `first` to index `last`, each with its index."""

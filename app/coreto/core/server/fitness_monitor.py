@@ -15,7 +15,14 @@ import msgspec
 
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.fitness import LASTING_SECONDS, TO_FALL_BEHIND, Debounce, Fitness, choose_successor, is_better
+from coreto.core.consensus.fitness import (
+    LASTING_SECONDS,
+    TO_FALL_BEHIND,
+    Debounce,
+    Fitness,
+    choose_successor,
+    is_better,
+)
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.replica import Replica
 from coreto.core.server.delays import FRESH_SECONDS, OwnDelays, PeerDelays

@@ -24,7 +24,7 @@ SLICE_SECONDS_MIN = 0.001
 """Short enough for all roles in a process to get a turn before their turn lock times out."""
 SLICE_SECONDS_MAX = 0.01
 READ_SHARE = 0.1
-"""A slice is this share of the time since the previous one, so that reads still progress when writes make the turns long."""
+"""A slice is this share of the time since the previous one, so that a flood of writes can't starve reads."""
 PAUSE_SECONDS_MAX = 0.1
 
 

@@ -140,9 +140,7 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
         template = N_("the broker gets no answer from the coordinator {name}: messages that go through it may fail")
         worst_problem = _(template, name=view.coordinator)
     slowness = "" if state.has_tolerable_delay else _slowness_of(state)
-    return tuple(
-        filter(None, (worst_problem, slowness, *voter_problems, *_lesser_problems(view, names_servers=True)))
-    )
+    return tuple(filter(None, (worst_problem, slowness, *voter_problems, *_lesser_problems(view, names_servers=True))))
 
 
 def _reported_voters(view: ClusterView) -> tuple[str, ...]:
