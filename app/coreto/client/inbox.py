@@ -17,6 +17,7 @@ for a *fetch*: a `history` request, whose reply has the messages. This thread is
 from __future__ import annotations
 
 import itertools
+import math
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable
@@ -87,7 +88,9 @@ class _Reader:
     """The topics that one part of the program follows, and the messages that it has not read yet."""
 
     def __init__(self) -> None:
-        self.inbox = Inbox(DEFAULTS)
+        self._inbox = Inbox(DEFAULTS)
+        self.due_at = -math.inf
+        """When the inbox needs attention again. A class has a thousand subscriptions: too many to visit in each turn."""
         self.received: deque[Received | ChannelChange] = deque()
         self.subscribed: set[str] = set()
         """The topics for which this reader is subscribed at the proxy. They follow `inbox.names()`."""
@@ -96,6 +99,12 @@ class _Reader:
         self.dropped = 0
         """How many publications were dropped because `received` was full. Only those of external servers are lost
         in this way: they have no number, so they cannot be fetched from a history later."""
+
+    @property
+    def inbox(self) -> Inbox:
+        """Any use may give the inbox work, so it makes this reader due."""
+        self.due_at = -math.inf
+        return self._inbox
 
     @property
     def is_full(self) -> bool:
@@ -273,6 +282,8 @@ class InboxWorker(Worker):
             if reader.dropped and not reader.is_full:
                 log_warning(_("Messages skipped because they were read too slowly: {count}.", count=reader.dropped))
                 reader.dropped = 0
+            if now < reader.due_at:
+                continue
             reader.inbox.tick(now)
             if arrivals := reader.inbox.take():
                 reader.received.extend(map(_as_received, arrivals))
@@ -281,11 +292,12 @@ class InboxWorker(Worker):
             for fetch in reader.inbox.fetches():
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
                     fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
+            reader.due_at = reader.inbox.deadline()
         for (fetch, code), readers in fetches.items():
             self._send_fetch(fetch, code, readers, now)
 
     def deadline(self, now: float) -> float:
-        deadlines = [reader.inbox.deadline() for reader in self._readers.values()]
+        deadlines = [reader.due_at for reader in self._readers.values()]
         deadlines += [connections.deadline() for connections in self._connections]
         return min(deadlines, default=float("inf"))
 
@@ -372,6 +384,9 @@ class InboxWorker(Worker):
             reader.inbox.on_history(fetch, page, now)
             if page.renamed:
                 self._update_subscriptions(reader)
+        for reader in set(self._subscribers.get(fetch.topic, ())).difference(readers):
+            if not reader.is_full:
+                reader.inbox.on_shared_history(fetch, page, now)
 
 
 def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:

@@ -187,6 +187,15 @@ class Inbox:
             return
         self._on_page(topic, fetch, page, now)
 
+    def on_shared_history(self, fetch: Fetch, page: HistoryPage, now: float) -> None:
+        """Use the reply to another inbox's fetch, if it is about the same channel and saves us a request."""
+        topic = self._topics.get(fetch.topic)
+        is_plain_page = page.created and not (fetch.direct or page.renamed or page.is_removed or page.more)
+        if topic is None or not is_plain_page or topic.created != page.created:
+            return
+        if page.index >= topic.announced_index:  # an older page would make the announcement look forged
+            self.on_history(fetch, page, now)
+
     def _on_page(self, topic: Topic, fetch: Fetch, page: HistoryPage, now: float) -> None:
         """Deliver a page of the subscribed channel, and plan the next fetch."""
         previous_seq = topic.last_seq
