@@ -39,6 +39,7 @@ JOBS = {
 """What each job must print."""
 MEASUREMENTS = (
     "measure audience --minutes 0.1 --screens 1 --phones 1",
+    "measure class --students 3 --seconds 1",
     "measure crowd",
     "measure exercises --only lamport",
     "measure failover --trials 1",
@@ -50,6 +51,7 @@ MEASUREMENTS = (
     "measure publication --bursts 1",
     "measure search --messages 500",
     "measure slow --seconds 1",
+    "measure tab --record 3 --minutes 1",
 )
 """Each of these loads a real cluster for some seconds, and must print a figure."""
 RUN_ELSEWHERE = {

@@ -237,6 +237,18 @@ const PROPERTIES = {
       ];
     }),
 
+  /** For each frame size: how many of 3,000 frames a history of 5 MB keeps, and who is up in the oldest one. */
+  trimmed: (sizes) =>
+    sizes.map((size) => {
+      const history = new History();
+      const started = { event: { event: "role_started", role: "server", name: "s1", time: 1 } };
+      for (let number = 1; number <= 3000; number += 1) {
+        const frame = { number, time: number, ways: [], clocks: {}, applied: {}, told: number === 1 ? [started] : [] };
+        history.add({ ...frame, padding: "x".repeat(size) }, 5e6);
+      }
+      return [history.frames.length, Object.keys(history.stateAt(history.first).roles)];
+    }),
+
   /** For each list of moves: the coordinators under Bully, and by majority. */
   elections: (cases) =>
     cases.map((moves) => playBoth(moves)).map(({ bully, majority }) => [bully, majority].map(coordinatorsOf)),

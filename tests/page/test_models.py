@@ -33,6 +33,10 @@ def test_removed_server_leaves_the_page_and_a_killed_one_stays():
     assert model("ends", ["removed", "killed"]) == [["s1 up"], ["s1 up", "s2 down"]]
 
 
+def test_history_drops_old_frames_by_size_and_keeps_their_state():
+    assert model("trimmed", [10, 8_400]) == [[3000, ["s1"]], [1100, ["s1"]]]
+
+
 def test_two_of_four_are_no_majority_on_the_page():
     four = ["s1", "s2", "s3", "s4"]
     cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]

@@ -1,6 +1,6 @@
 // Takes the lines that Coreto sends, from the stream or from an exported file.
 
-import { messagesOf } from "../model/history.js";
+import { LIVE_BYTES_MAX, messagesOf } from "../model/history.js";
 import { Player } from "../model/player.js";
 import { app, page, rememberMessage } from "./app.js";
 import { openChapter } from "./chapters.js";
@@ -35,7 +35,7 @@ function greet({ right, live, play, show }) {
 
 /** @param {import("../model/types.js").Frame} frame */
 function takeFrame(frame) {
-  if (!clusterPlayer.history.add(frame)) return;
+  if (!clusterPlayer.history.add(frame, page.recording ? Infinity : LIVE_BYTES_MAX)) return;
   if (frame.number === page.recording?.frames) openChapter(page.recording.opening);
   else if (page.isLive && app.player === clusterPlayer && app.player.live) messageWatchers.forEach((watcher) => watcher(messagesOf(frame)));
 }

@@ -12,10 +12,13 @@ import { Writes } from "./writes.js";
 /** @typedef {import("./types.js").Frame} Frame */
 /** @typedef {import("./types.js").State} State */
 /** @typedef {import("./types.js").Told} Told */
-/** @typedef {{ number: number, time: number, told: Told[], text: string }} Packed */
+/** @typedef {{ number: number, time: number, told: Told[], text: string, bytes: number }} Packed */
 
 const KEEP_EVERY = 50; // frames between two states that are kept: five seconds
 const FRAMES_MAX = 40_000; // over an hour of a busy cluster; the oldest are forgotten
+export const LIVE_BYTES_MAX = 64e6; // of the packed frames of a running cluster
+const FRAME_BYTES = 1500; // a frame's fixed cost, including its share of the kept states
+const OBJECT_FACTOR = 4; // objects take this many times the memory of their JSON
 const FRAMES_OPEN = 600; // older frames are kept as text, which needs a quarter of the memory
 const LATE_FRAMES = 3; // an event may be reported this many frames after its time
 const DELIVERIES_MAX = 20_000;
@@ -25,7 +28,11 @@ const STORIES_MAX = 500;
 /** @param {Frame | Packed} frame @returns {Packed} */
 function packed(frame) {
   const { number, time, told, ...rest } = frame;
-  return "text" in frame ? frame : { number, time, told, text: JSON.stringify(rest) };
+  if ("text" in frame) return frame;
+  const text = JSON.stringify(rest);
+  const bytesPerCharacter = /[\u0100-\uffff]/.test(text) ? 2 : 1;
+  const bytes = FRAME_BYTES + bytesPerCharacter * text.length + OBJECT_FACTOR * JSON.stringify(told).length;
+  return { number, time, told, text, bytes };
 }
 
 /** @param {Frame | Packed} frame @returns {Frame} */
@@ -43,6 +50,7 @@ function after(state, frame) {
 export class History {
   /** The state after the last frame, with the last reports of unreachable servers. @type {State} */
   #reported;
+  #packedBytes = 0;
 
   /** @param {Told[]} standing the state events from before the first frame that still hold */
   constructor(standing = []) {
@@ -83,11 +91,11 @@ export class History {
     return this.frames.at(-1)?.time ?? 0;
   }
 
-  /** Store a frame; return false if it is already known. @param {Frame} frame */
-  add(frame) {
+  /** Store a frame; return false if it is already known. @param {Frame} frame @param {number} bytesMax */
+  add(frame, bytesMax = Infinity) {
     if (frame.number <= (this.frames.at(-1)?.number ?? 0)) return false;
     const closing = this.frames.length - FRAMES_OPEN;
-    if (closing >= 0) this.frames[closing] = packed(this.frames[closing]);
+    if (closing >= 0) this.#pack(closing);
     if (this.frames.length % KEEP_EVERY === 0) this.kept.push(this.#reported);
     this.frames.push(frame);
     this.told.push(...frame.told);
@@ -103,7 +111,15 @@ export class History {
     for (const story of frame.stories ?? []) this.#addStory(story);
     if (this.deliveries.length > DELIVERIES_MAX) this.deliveries.splice(0, DELIVERIES_MAX / 10);
     if (this.frames.length > FRAMES_MAX) this.#forget(FRAMES_MAX / 10);
+    while (this.#packedBytes > bytesMax) this.#forget(KEEP_EVERY);
     return true;
+  }
+
+  /** @param {number} place */
+  #pack(place) {
+    const frame = packed(this.frames[place]);
+    this.frames[place] = frame;
+    this.#packedBytes += frame.bytes;
   }
 
   /** The latest refusal up to a moment, or 0 if the chat has worked since. @param {number} moment */
@@ -121,6 +137,7 @@ export class History {
   /** @param {number} count */
   #forget(count) {
     const forgotten = this.frames.splice(0, count);
+    for (const frame of forgotten) if ("bytes" in frame) this.#packedBytes -= frame.bytes;
     this.told.splice(0, forgotten.flatMap((frame) => frame.told).length);
     this.kept.splice(0, count / KEEP_EVERY);
     this.rounds = this.rounds.filter(({ time }) => time >= this.first);
