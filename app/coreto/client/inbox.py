@@ -90,7 +90,7 @@ class _Reader:
     def __init__(self) -> None:
         self._inbox = Inbox(DEFAULTS)
         self.due_at = -math.inf
-        """When the inbox needs attention again. A class has a thousand subscriptions: too many to visit in each turn."""
+        """When the inbox needs attention. A class has a thousand subscriptions: too many to visit in each turn."""
         self.received: deque[Received | ChannelChange] = deque()
         self.subscribed: set[str] = set()
         """The topics for which this reader is subscribed at the proxy. They follow `inbox.names()`."""
@@ -284,7 +284,10 @@ class InboxWorker(Worker):
                 reader.dropped = 0
             if now < reader.due_at:
                 continue
-            reader.inbox.tick(now)
+            due_at = reader.inbox.deadline()
+            if now >= due_at:
+                reader.inbox.tick(now)
+                due_at = reader.inbox.deadline()
             if arrivals := reader.inbox.take():
                 reader.received.extend(map(_as_received, arrivals))
                 if wake := self.on_arrival.get(reader_id):
@@ -292,7 +295,7 @@ class InboxWorker(Worker):
             for fetch in reader.inbox.fetches():
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
                     fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
-            reader.due_at = reader.inbox.deadline()
+            reader.due_at = due_at
         for (fetch, code), readers in fetches.items():
             self._send_fetch(fetch, code, readers, now)
 

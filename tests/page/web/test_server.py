@@ -5,6 +5,7 @@ import json
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from http.client import HTTPConnection
 
 import pytest
 
@@ -218,11 +219,26 @@ def test_one_machine_cannot_use_up_all_connections(site):
     with ExitStack() as stack:
         silent = [
             stack.enter_context(socket.create_connection(("127.0.0.1", port), SECONDS, ("127.0.0.9", 0)))
-            for _ in range(200)
+            for _ in range(connection_limit.HOST_CONNECTIONS_MAX + 20)
         ]
         refused = [one for one in silent[connection_limit.HOST_CONNECTIONS_MAX :] if b" 503 " in one.recv(100)]
-        assert len(refused) == 200 - connection_limit.HOST_CONNECTIONS_MAX
+        assert len(refused) == 20
         assert site.ask("/").status == 200
+
+
+@needs_loopback_addresses
+def test_idle_connections_make_room_for_new_ones(site, monkeypatch):
+    monkeypatch.setattr(connection_limit, "HOST_CONNECTIONS_MAX", 2)
+    statuses = []
+    with ExitStack() as stack:
+        for _ in range(5):
+            connection = HTTPConnection(site.host, timeout=SECONDS, source_address=("127.0.0.10", 0))
+            stack.callback(connection.close)
+            connection.request("GET", "/")
+            response = connection.getresponse()
+            response.read()
+            statuses.append(response.status)
+    assert statuses == [200] * 5
 
 
 def test_connection_that_never_sends_a_complete_request_is_closed(monkeypatch):

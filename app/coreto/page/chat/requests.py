@@ -8,6 +8,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
+from coreto.client.chat import NetworkChat
 from coreto.client.errors import RefusedError
 from coreto.client.refusals import with_translated_note
 from coreto.page.chat.shared_state import HOME_CHANNEL, USERS_MAX
@@ -45,7 +46,10 @@ class LoginRequest(ChatRequest):
 
 
 def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
-    """Return the `user`, and `has_code` if the name is now protected with the code, which the browser then keeps."""
+    """Return the `user`, and `has_code` if the name is now protected with the code, which the browser then keeps.
+
+    `partial` means that the servers were too busy to check the user's channels. The browser does that later.
+    """
     chat = tab.chat
     _refuse_stray_code(request.user, request.name_code)
     has_code = request.protect
@@ -57,15 +61,24 @@ def log_in(tab: TabSession, request: LoginRequest) -> JsonObject:
         reply = chat.login(request.user)  # the teacher's browser needs no code for the teacher's name
         has_code = False
     user = str(reply["user"])
-    if not any(
-        conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places
-    ):
-        if HOME_CHANNEL not in chat.channels():  # ask first: even a refused creation adds an entry to the log
-            with suppress(RefusedError):  # somebody else was faster
-                chat.create_channel(HOME_CHANNEL)
-        with suppress(RefusedError):  # a user has this name, or the class is closed
-            chat.mark_place(user, HOME_CHANNEL, read=reply["index"], joined=True)
-    return {"user": user} | ({"has_code": True} if has_code else {})
+    answer: JsonObject = {"user": user} | ({"has_code": True} if has_code else {})
+    try:
+        _ensure_channel(chat, user, reply["index"])
+    except RefusedError as refusal:
+        if refusal.code != "overloaded":
+            raise
+        answer["partial"] = True
+    return answer
+
+
+def _ensure_channel(chat: NetworkChat, user: str, login_index: int) -> None:
+    if any(conversation.joined and not conversation.place.startswith("@") for conversation in chat.places(user).places):
+        return
+    if HOME_CHANNEL not in chat.channels():  # ask first: even a refused creation adds an entry to the log
+        with suppress(RefusedError):  # somebody else was faster
+            chat.create_channel(HOME_CHANNEL)
+    with suppress(RefusedError):  # a user has this name, or the class is closed
+        chat.mark_place(user, HOME_CHANNEL, read=login_index, joined=True)
 
 
 def _refuse_stray_code(text: str, own_code: str) -> None:

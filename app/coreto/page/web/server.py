@@ -227,8 +227,8 @@ class PageServer:
 
         @web.middleware
         async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
-            self._connections.mark_used(request.protocol)
-            return await self._request_filter.guard(request, handler)
+            with self._connections.serving(request.protocol):
+                return await self._request_filter.guard(request, handler)
 
         app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guard])
         app.router.add_get("/live", self._stream)

@@ -1,16 +1,19 @@
 // The connection to Coreto: a stream with all news, and a request for each action in this tab.
 
+import { jittered } from "./backoff.js";
 import { keepInTab, keptInTab } from "./tab-storage.js";
 
 const AGAIN_MS = [300, 1000, 3000]; // pauses before the next attempt to reach Coreto
 const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its answer for longer
 const SILENCE_MS = 10_000; // Coreto writes at least every 3 s; without a network, a stream stays open and silent
+const OUTAGE_MS = 3500; // a stream that has been silent for this long suggests a network outage
+const RESEND_MS = 1500; // between two attempts to send a message during an outage
 const UNREACHABLE = [502, 503, 504]; // from a proxy, or from Coreto with too many connections
 
 /** @typedef {"yes" | "no" | "refused"} Contact */
 
 /** @param {number} tries */
-const pause = (tries) => new Promise((done) => setTimeout(done, AGAIN_MS[Math.min(tries, AGAIN_MS.length - 1)]));
+const pause = (tries) => new Promise((done) => setTimeout(done, jittered(AGAIN_MS[Math.min(tries, AGAIN_MS.length - 1)])));
 export const randomName = () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Take the key from the part of the address after #, store it for this tab only, and remove it from the address bar.
@@ -26,6 +29,8 @@ export function takeKey() {
 const relative = (path) => path.replace(/^\//, "");
 
 export class Link {
+  #heardAt = Infinity;
+
   /**
    * @param {string} key
    * @param {(line: any) => void} onLine called for each line of the stream
@@ -99,6 +104,7 @@ export class Link {
       const { done, value } = await reader.read();
       if (done) return false;
       heard();
+      this.#heardAt = Date.now();
       const lines = (rest + value).split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) {
@@ -126,15 +132,22 @@ export class Link {
     const body = JSON.stringify({ ...data, number: randomName() }); // by which Coreto recognises a repeated line
     const until = Date.now() + SEND_MS;
     for (let tries = 0; ; tries += 1) {
+      // During an outage, TCP waits longer and longer before it retransmits, so a new connection gets through sooner.
+      // Repeating a message is safe because of its id.
+      const attempt = new AbortController();
+      const isCutOff = () => this.stop && Date.now() > this.#heardAt + OUTAGE_MS;
+      const watchdog = path === "chat/send" ? setInterval(() => isCutOff() && attempt.abort(), RESEND_MS) : undefined;
       try {
-        const answer = await fetch(relative(path), { method: "POST", headers, body });
+        const answer = await fetch(relative(path), { method: "POST", headers, body, signal: attempt.signal });
         if (answer.ok) return await answer.json();
         if (UNREACHABLE.includes(answer.status)) throw new Error(`${answer.status} ${answer.statusText}`);
         const reason = await answer.text(); // the guard against other sites gives one; a wrong key gets none
         return { error: reason || `${answer.status} ${answer.statusText}`, code: answer.status === 403 && !reason ? "no_key" : "" };
       } catch (error) {
         if (Date.now() > until) return { error: String(error), code: "no_contact" };
-        await pause(tries);
+        if (!attempt.signal.aborted) await pause(tries);
+      } finally {
+        clearInterval(watchdog);
       }
     }
   }

@@ -1,5 +1,6 @@
 // The state of the chat in one tab, and its requests. Every request names its user and its conversation.
 
+import { backoff, jittered } from "../base/backoff.js";
 import { recall, remember } from "../base/preferences.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { language } from "../texts/catalogue.js";
@@ -18,6 +19,8 @@ export const HOME = "geral";
 export const EVERYTHING = Number.MAX_SAFE_INTEGER; // as a read position; the servers lower it to the end of the log
 const SYNC_MS = 30_000; // between two comparisons with the servers; each may add a read position to the log
 const AGAIN_MS = 2000; // until the next comparison, if the servers could not answer
+const SPREAD_MS_PER_USER = 100; // news for the whole class is followed up within this time for each user online
+const SUBSCRIBED_MS = 90_000; // after a sync, Coreto keeps this tab's subscriptions for longer than this
 const RECENT_MAX = 500; // messages that are kept for a page or a list that is on its way
 const PASSING = ["no_quorum", "no_coordinator", "overloaded", "unknown", "silence", "no_contact"]; // codes of errors that pass
 const NAME_LOST = ["name_protected", "name_freed", "name_similar"]; // rules after which the user must log in again
@@ -66,6 +69,8 @@ export class Talk {
   #isEntering = false;
   #show = 0;
   #timer = 0;
+  #overloads = 0;
+  #syncedAt = -Infinity;
   #isLoading = false;
 
   /** @param {(path: string, data: object) => Promise<any>} post @param {() => void} draw */
@@ -130,6 +135,7 @@ export class Talk {
       if (news.message) this.#arrive(news.message);
       else if (news.channel) this.#follow(news);
       else if (news.hidden) this.#readAgain();
+      else if (news.names) this.#syncSoon();
       else this.sync(); // another tab of this user has written, read, joined or left
     }
     if (line.chat) this.change();
@@ -149,7 +155,10 @@ export class Talk {
     this.stretch.isStale = true;
     if (show !== this.#show) this.#forget(); // Coreto may have restarted, with another log
     this.#show = show;
-    this.sync();
+    if (!this.#hasEntered || Date.now() > this.#syncedAt + SUBSCRIBED_MS) return void this.sync();
+    // The whole class may be back from an outage, so only the open conversation is read straight away.
+    this.loadLatest();
+    this.#syncSoon();
   }
 
   #forget() {
@@ -182,7 +191,7 @@ export class Talk {
     this.conversations.all.delete(channel);
     // The heading stays, so that nothing that is being typed goes to another conversation.
     if (channel === this.place) this.change({ notice: signed(chatTexts().removed(channel), author) });
-    this.sync();
+    this.#syncSoon();
   }
 
   /** @param {string} former @param {string} place */
@@ -192,10 +201,16 @@ export class Talk {
     this.drafts.set(place, this.drafts.get(former) ?? this.drafts.get(place) ?? "");
     this.drafts.set(former, "");
     if (this.place === former) this.change({ place, notice: signed(chatTexts().renamed(former, place), author) });
-    this.sync();
+    if (this.stretch.isStale) this.sync();
+    else this.#syncSoon();
   }
 
   // Comparing with the servers.
+
+  /** Sync after news that every phone gets at the same moment. */
+  #syncSoon() {
+    setTimeout(this.sync, Math.random() * SPREAD_MS_PER_USER * this.lobby.here.length);
+  }
 
   async #sync() {
     clearTimeout(this.#timer);
@@ -207,15 +222,17 @@ export class Talk {
     if (user === this.user && !listed.error) await this.#takePlaces(listed);
     if (!this.#hasEntered && hasMajority && !listed.error) {
       listed = await this.#enter(user);
-      if (!listed.error) this.sync();
-      else if (!PASSING.includes(listed.code)) this.leave(sentenceOf(listed));
+      if (this.#hasEntered) this.sync();
+      else if (listed.error && !PASSING.includes(listed.code)) this.leave(sentenceOf(listed));
     }
     const isDone = !listed.error && this.#hasEntered && !this.stretch.isStale;
-    this.#timer = setTimeout(() => globalThis.document?.hidden || this.sync(), isDone ? SYNC_MS : AGAIN_MS);
+    this.#timer = setTimeout(() => globalThis.document?.hidden || this.sync(), isDone ? jittered(SYNC_MS) : backoff(AGAIN_MS, this.#overloads));
+    this.#overloads = listed.code === "overloaded" ? this.#overloads + 1 : 0;
   }
 
   /** @param {{ index: number, places: import("./types.js").Conversation[], active: string[], partial?: boolean }} listed */
   async #takePlaces({ index, places, active, partial = false }) {
+    this.#syncedAt = Date.now();
     this.conversations.isPartial = partial;
     this.conversations.take(index, places, this.#recent.filter((one) => this.#isNews(one)));
     this.change({ active });
@@ -261,7 +278,7 @@ export class Talk {
     this.#isLoading = true;
     const page = await this.ask("history", { place, [side === "older" ? "before" : "after"]: cursorOf(from) });
     this.#isLoading = false;
-    if (page.error) return void setTimeout(() => this.change(), AGAIN_MS); // the view asks again
+    if (page.error) return void setTimeout(() => this.change(), jittered(AGAIN_MS)); // the view asks again
     if (edge()?.index === from.index) stretch[side === "older" ? "takeOlder" : "takeNewer"](page);
     this.#addRecent(place, stretch, page.messages);
   }
@@ -306,7 +323,7 @@ export class Talk {
       return { ...answer, error: this.notice };
     }
     if (answer.user !== this.user) this.#become(answer.user);
-    this.#hasEntered = true;
+    this.#hasEntered = !answer.partial;
     const isFresh = !known && this.right === "chat"; // any other page may be on a projector
     this.change({ refused: { user: "", needsCode: false }, ...(isFresh && { freshCode: codeOf(answer.user) }) });
     await this.sync();
@@ -316,7 +333,7 @@ export class Talk {
   /** @param {string} user */
   async #enter(user) {
     const answer = await this.ask("enter", { user });
-    this.#hasEntered ||= answer.user === this.user;
+    this.#hasEntered ||= answer.user === this.user && !answer.partial;
     return answer;
   }
 
