@@ -125,3 +125,12 @@ def test_worker_that_does_not_run_holds_no_turn(context, launch, endless_wait, d
     for message in (b"one", b"two", b"three"):
         second.push(message)
         assert second.handled.get(timeout=SECONDS) == message
+
+
+def test_role_knows_while_an_overtaken_one_is_still_running():
+    slow, other = takers(2)
+    slow.begin()
+    within(SECONDS, other.begin_leftovers, "the wait for a turn")
+    assert (other.is_contended, slow.is_contended) == (True, False)
+    slow.end()
+    assert not other.is_contended

@@ -58,6 +58,8 @@ class LastingFaults:
         self._highest = f"s{servers}"
         self.client = PlainClient(self.cluster, "ana")
         self.client.stopped = True
+        for server in self.cluster.servers.values():
+            server.processor.read_slowdown = 1.0
         self.cluster.start()
         self.wait(1.0)
         self.client.ask("login", {"user": "ana"})

@@ -14,11 +14,17 @@ class Processor:
         """Starves the server: it stands still for this long, runs for `RUNNING_SECONDS`, and so on."""
         self.request_seconds = 0.0
         """The time that the server needs for each request from the broker."""
+        self.read_slowdown = 0.0
+        """A read takes this many times its estimated CPU time."""
         self._free_at = 0.0
         self._next_stop_at = 0.0
 
     def on_requests(self, count: int, now: float) -> None:
         self._free_at = max(now, self._free_at) + count * self.request_seconds
+
+    def on_reads(self, estimated_seconds: float, now: float) -> None:
+        if self.read_slowdown:
+            self._free_at = max(now, self._free_at) + estimated_seconds * self.read_slowdown
 
     def next_run_at(self, now: float) -> float:
         """Return `now` if the server may run, or else the time at which it may."""

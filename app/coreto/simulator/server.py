@@ -400,7 +400,11 @@ class Server(VirtualRole):
     def _flush(self, node: Node) -> None:
         """Let the node finish the work of this turn, check its state, and perform its effects."""
         now = self._monotonic.read()
+        reads = node.requests.read_queue
+        spent_before = reads.seconds_spent
         node.flush(now)
+        if reads.seconds_spent > spent_before:
+            self.processor.on_reads(reads.seconds_spent - spent_before, self._scheduler.now)
         self._checkers.after_turn(node)
         traffic = self._traffic
         for effect in node.take(now):

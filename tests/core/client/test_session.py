@@ -329,3 +329,19 @@ def test_deadline_is_that_of_the_most_urgent_request(session):
     write(session)
     write(session, NOW + 1)
     assert session.deadline() == NOW + DEFAULTS.client_attempt
+
+
+def test_clients_that_are_refused_together_retry_apart_and_ever_later():
+    def pauses(seed):
+        session, now = Session(str, DEFAULTS, random=Random(seed)), NOW
+        session.submit("users", {}, now)
+        for _ in range(5):
+            (attempt,) = session.take()
+            session.on_answer(attempt.token, failure("overloaded"), now)
+            yield session.deadline() - now
+            now = session.deadline()
+            session.tick(now)
+
+    rounds = list(zip(*map(pauses, range(100)), strict=True))
+    assert [sum(waits) / 100 for waits in rounds] == pytest.approx([0.2, 0.4, 0.8, 1.6, 1.6], rel=0.1)
+    assert all(max(waits) > 2 * min(waits) for waits in rounds)

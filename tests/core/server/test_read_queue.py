@@ -1,0 +1,127 @@
+"""Reads wait for their turn, behind consensus and writes (replication.md §8)."""
+
+import pytest
+
+from coreto.core.server import read_queue
+from coreto.wire.envelope import read_reply
+from coreto.wire.name_codes import new_code
+from coreto.wire.peer import Append
+from coreto.wire.services import TEACHER
+from tests.core.server.chatting import Town
+from tests.support.machines import Server, acknowledge, establish, request
+
+HISTORY = request("history", channel="geral", limit=300)
+PUBLISH = request("publish", user="ana", channel="geral", message="oi")
+
+
+@pytest.fixture
+def town():
+    """Each `HISTORY` takes a whole turn."""
+    town = Town()
+    send(town, *[("writer", PUBLISH)] * 300)
+    town.ask(HISTORY)
+    town.replies.clear()
+    return town
+
+
+def send(server, *requests):
+    """Run one turn. A sender is a connection's name, or "computer/connection"."""
+    server.node.wake(server.time.now)
+    for sender, raw in requests:
+        computer = sender.rpartition("/")[0] or TEACHER
+        server.node.on_request((sender.encode(),), raw, server.time.now, source=computer)
+    server.end_turn()
+
+
+def replies(server, turns=0):
+    for _ in range(turns):
+        server.turn()
+    taken, server.replies = server.replies, []
+    return [(reply.route[0].decode(), read_reply(reply.body)[1]) for reply in taken]
+
+
+def served(server, turns=0):
+    return [sender for sender, data in replies(server, turns) if "code" not in data]
+
+
+def test_write_overtakes_a_hundred_reads_and_all_are_answered(town):
+    send(town, *[("reader", HISTORY)] * 100, ("writer", PUBLISH))
+    assert sorted(served(town)) == ["reader", "writer"]
+    assert town.node.deadline() <= town.time.now
+    assert served(town, turns=99) == ["reader"] * 99
+    assert town.node.deadline() > town.time.now
+
+
+def test_each_turn_of_a_write_flood_answers_a_read(town):
+    send(town, *[("reader", HISTORY)] * 6)
+    for _ in range(5):
+        town.time.now += 0.005
+        send(town, *[("writer", PUBLISH)] * 50)
+    assert served(town).count("reader") == 6
+
+
+@pytest.mark.parametrize(
+    ("flood", "modest"),
+    [
+        (["lab/greedy"] * 50, ("lab/ana", HISTORY)),
+        ([f"greedy/{number}" for number in range(50)], ("lab/ana", HISTORY)),
+        ([f"{number}/tab" for number in range(50)], ("lab/ana", request("status", level="linear"))),
+    ],
+    ids=["one connection", "one computer", "one service"],
+)
+def test_flood_neither_delays_nor_displaces_another_reader(town, monkeypatch, flood, modest):
+    monkeypatch.setattr(read_queue, "READS_MAX", 20)
+    send(town, *[(sender, HISTORY) for sender in flood], modest)
+    assert [data.get("code") for _sender, data in replies(town)].count("overloaded") == 31
+    assert "lab/ana" in served(town, turns=1)
+
+
+def test_read_that_has_waited_too_long_is_refused_without_being_computed(town):
+    send(town, *[(f"reader{number % 3}", HISTORY) for number in range(10)])
+    replies(town)
+    spent = town.node.requests.read_queue.seconds_spent
+    town.turn(read_queue.WAIT_SECONDS_MAX)
+    assert [data["code"] for _sender, data in replies(town)] == ["overloaded"] * 9
+    assert town.node.requests.read_queue.seconds_spent == spent
+    assert town.ask(HISTORY)["status"] == "OK"
+
+
+def test_read_without_time_left_is_refused(town):
+    town.work(-1, HISTORY, left_ms=0)
+    assert [answer.code for answer in town.answers()] == ["overloaded"]
+
+
+def test_cached_message_that_is_hidden_while_a_read_waits_is_not_shown(town):
+    send(town, *[("reader", HISTORY)] * 5)
+    send(town, ("teacher", request("moderate", action="hide", user="ana")))
+    replies(town)
+    _sender, page = replies(town, turns=5)[-1]
+    assert {message.get("rule") for message in page["messages"]} == {"message_hidden"}
+
+
+def test_name_that_is_protected_while_a_read_waits_keeps_the_reader_out(town):
+    send(town, *[("lab/spy", HISTORY)] * 5, ("lab/spy", request("history", user="bia")))
+    send(town, ("phone/bia", request("protect", user="bia", name_code=new_code())))
+    _sender, reply = replies(town, turns=6)[-1]
+    assert reply["rule"] == "name_protected"
+
+
+def test_reads_wait_for_a_busy_role_in_the_same_process_but_not_for_ever(town):
+    town.node.requests.read_queue.is_cpu_contended = True
+    send(town, ("reader", HISTORY))
+    assert served(town, turns=3) == []
+    town.wait(0.15)
+    assert served(town) == ["reader"]
+
+
+def test_linear_reads_share_a_confirmation_only_within_one_turn():
+    server = Server("b", ("a", "b", "c"))
+    establish(server, "a")
+    server.said(Append)
+    send(server, *[("early", request("users"))] * 3)
+    first_round, server.letters = server.letters, []
+    assert len(first_round) == 2
+    send(server, ("late", request("users")))
+    server.letters = first_round
+    acknowledge(server, "a")
+    assert served(server, turns=2) == ["early"] * 3

@@ -1,0 +1,39 @@
+"""A whole class reads at once, and the cluster keeps its coordinator and its writes."""
+
+import math
+from collections import Counter
+
+import pytest
+
+from coreto.core.server import read_queue, requests
+from coreto.simulator.checkers import ViolationError
+from coreto.simulator.crowd import Crowd
+
+LEVELS = ["session", "linear"]
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_readers_cause_no_election_or_failed_write(level):
+    codes = Counter(read.code for read in Crowd(0, 3).check_load(waves=3, level=level))
+    assert codes["ok"] > codes["overloaded"]
+
+
+@pytest.mark.nightly("long enough for a handover")
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_lasting_overload_causes_no_handover(seed, level):
+    run = Crowd(seed, 5 if seed % 2 else 3)
+    run.check_load(waves=15, level=level)
+    assert run.changes == 0
+
+
+def test_check_fails_if_a_turn_answers_every_read(monkeypatch):
+    monkeypatch.setattr(read_queue, "SLICE_SECONDS_MIN", math.inf)
+    with pytest.raises(ViolationError, match="L9.*changes the coordinator"):
+        Crowd(0, 3).check_load(waves=3, level="linear")
+
+
+def test_check_fails_if_reads_stay_queued_until_the_broker_copies_them(monkeypatch):
+    monkeypatch.setattr(requests, "WAIT_SECONDS_MAX", 3.0)
+    with pytest.raises(ViolationError, match="L9"):
+        Crowd(0, 3).check_load(waves=3, level="linear")
