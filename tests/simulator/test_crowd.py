@@ -29,7 +29,7 @@ def test_lasting_overload_causes_no_handover(seed, level):
 
 def test_check_fails_if_a_turn_answers_every_read(monkeypatch):
     monkeypatch.setattr(read_queue, "SLICE_SECONDS_MIN", math.inf)
-    with pytest.raises(ViolationError, match="L9.*changes the coordinator"):
+    with pytest.raises(ViolationError, match=r"L9.*changes the coordinator"):
         Crowd(0, 3).check_load(waves=3, level="linear")
 
 

@@ -170,6 +170,28 @@ def test_slowness_that_no_handover_can_fix_is_reported_with_its_cause_until_it_e
     assert (report_after_slowing(0.0)[1], run.changes) == (None, 0)
 
 
+@pytest.mark.parametrize(("links", "disk"), [(0.1, 0.04), (0.3, 0.1), pytest.param(0.3, 0.0, marks=FURTHER)])
+def test_estimate_matches_the_measured_wait(links, disk):
+    run = LastingFaults(0, 3)
+    for name in run.cluster.servers:
+        run.cluster.slow_down(name, "links", links)
+        run.cluster.slow_down(name, "disk", disk)
+    latency = run.latency(10)
+    report = run.cluster.servers["s3"].node.status(run.cluster.scheduler.now)["slow_writes"]
+    assert report["seconds"] == pytest.approx(latency, rel=0.1)
+
+
+def test_on_a_slow_network_the_time_elsewhere_is_that_of_a_real_write():
+    run = LastingFaults(0, 3)
+    for name in ("s2", "s3"):  # s1 shares the broker's machine
+        run.cluster.slow_down(name, "links", 0.22)
+    run.write(14)
+    latency = run.latency()
+    status = run.cluster.servers["s1"].node.status(run.cluster.scheduler.now)
+    assert status["handicaps"]["s3"]["best_seconds"] == pytest.approx(latency, rel=0.1)
+    assert status["slow_writes"]["causes"] == dict.fromkeys(run.cluster.servers, "links")
+
+
 @pytest.mark.parametrize("is_dead", [True, False])
 def test_bad_broker_moves_nothing_beside_a_voter_that_does_not_report_its_link(is_dead):
     def as_release_10(source, _target, message):

@@ -30,10 +30,10 @@ class TurnLock:
         self._replaced_lock = threading.Lock()
         """The oldest replaced lock that a slow role may still hold."""
 
-    def acquire(self, seconds: float = WAIT_SECONDS) -> threading.Lock:
+    def acquire(self, seconds: float | None = None) -> threading.Lock:
         """Return the lock that the caller holds now, and must release."""
         lock = self._lock
-        if not lock.acquire(True, seconds):  # by position on this hot path
+        if not lock.acquire(True, seconds or WAIT_SECONDS):  # by position on this hot path
             if not self._replaced_lock.locked():
                 self._replaced_lock = lock
             lock = threading.Lock()

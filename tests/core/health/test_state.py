@@ -25,6 +25,11 @@ def status_of(state):
 HEARD = [["s1", 0, 0.0], ["s2", 0, 0.0]]
 
 
+def on_wifi(seconds, **unfit):
+    handicaps = {name: dict(zip(("cause", "seconds", "best_seconds"), why, strict=True)) for name, why in unfit.items()}
+    return observed(slow_writes={"seconds": seconds, "causes": dict.fromkeys(VOTERS, "links")}, handicaps=handicaps)
+
+
 def slow(seconds, **causes):
     return observed(slow_writes={"seconds": seconds, "causes": causes})
 
@@ -57,9 +62,15 @@ def slow(seconds, **causes):
         (
             slow(0.31, s1="links", s2="disk"),
             {},
-            "degraded",
+            "healthy",
             "them. A write takes about 300 ms: slow disk at s2; slow links",
         ),
+        (on_wifi(0.2, s1=("links", 0.45, 0.2)), {}, "healthy", "about 200 ms: slow links at s1, s2, s3. All 3 have"),
+        (on_wifi(0.6, s1=("links", 1.2, 0.6)), {}, "degraded", "The chat works slowly. A write takes about 600 ms"),
+        (on_wifi(0.2, s1=("links", 1.5, 0.2)), {}, "degraded", "s1 is unfit: its links are slow (1500 ms a write, 200"),
+        (on_wifi(0.2, s1=("links", 0.3, 0.01)), {}, "degraded", "s1 is unfit"),
+        (on_wifi(0.2, s1=("disk", 0.45, 0.2)), {}, "degraded", "s1 is unfit"),
+        (observed(slow_writes=None), {"disk_delays": dict.fromkeys(VOTERS, 5.0)}, "degraded", "The chat stalls"),
         (slow(0.9, s1="disk", s2="disk"), {}, "degraded", "The chat works slowly."),
         (slow(3.0, s3="disk"), {}, "degraded", "The chat works slowly. Messages may time out while they wait for s3."),
         (slow(5.0, s3="disk"), {}, "degraded", "The chat stalls"),

@@ -5,7 +5,6 @@ import pytest
 from coreto.core.server import read_queue
 from coreto.wire.envelope import read_reply
 from coreto.wire.name_codes import new_code
-from coreto.wire.peer import Append
 from coreto.wire.services import TEACHER
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, acknowledge, establish, request
@@ -117,7 +116,7 @@ def test_reads_wait_for_a_busy_role_in_the_same_process_but_not_for_ever(town):
 def test_linear_reads_share_a_confirmation_only_within_one_turn():
     server = Server("b", ("a", "b", "c"))
     establish(server, "a")
-    server.said(Append)
+    server.letters.clear()
     send(server, *[("early", request("users"))] * 3)
     first_round, server.letters = server.letters, []
     assert len(first_round) == 2
