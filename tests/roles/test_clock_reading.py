@@ -39,6 +39,7 @@ class Listening:
 
     settings, has_effects, unfinished = DEFAULTS, False, False
     log = SimpleNamespace(voters=())
+    requests = SimpleNamespace(read_count=0)
 
     def __init__(self) -> None:
         self.heard_at = 0.0

@@ -4,5 +4,5 @@ import { createInterface } from "node:readline";
 
 const { default: answer } = await import(process.argv[2]);
 for await (const line of createInterface({ input: process.stdin })) {
-  console.log(JSON.stringify(answer(...JSON.parse(line))));
+  console.log(JSON.stringify(await answer(...JSON.parse(line))));
 }

@@ -135,6 +135,8 @@ class ChatSession:
         self.postponed_login = ""
         """The user to log in later (`take_postponed_login`): the cluster could not store the login, or the teacher has
         just granted the name."""
+        self.unfinished_login = ""
+        """The user whose conversations the servers were too busy to return. `take_postponed_login` tries again."""
         self.queued_commands: deque[str] = deque()
         """Commands that the prompt executes for the user after the current one."""
         self.shown_messages: deque[ChatMessage] = deque(maxlen=SHOWN_MESSAGES_MAX)
@@ -238,7 +240,10 @@ class ChatSession:
 
     def take_postponed_login(self) -> str:
         """Return the command for `postponed_login`, and forget that. Return an empty string if there is none, if
-        somebody is logged in, or while the cluster cannot store writes."""
+        somebody is logged in, or while the cluster cannot store writes. An `unfinished_login` comes first."""
+        unfinished_login, self.unfinished_login = self.unfinished_login, ""
+        if self.user and self.user == unfinished_login:
+            return f'/login "{self.user}"'
         can_write = self.cluster.coordinator and self.cluster.state.broker != "refuses"
         if self.user or not self.postponed_login or not can_write:
             return ""

@@ -59,7 +59,8 @@ def write_with_req(broker: str, user: str, channel: str, stop: threading.Event) 
     writes = []
     texts = (f"{user} {count}" for count in itertools.count())
     while not stop.is_set():
-        with zmq.Context.instance().socket(zmq.REQ) as socket:
+        socket: zmq.Socket[bytes] = zmq.Context.instance().socket(zmq.REQ)
+        with socket:
             socket.linger = 0
             socket.connect(broker)
             has_reply = True

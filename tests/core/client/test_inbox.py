@@ -379,3 +379,20 @@ def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     inbox.tick(NOW + 0.1)
     answer(inbox, 1)
     assert shown(inbox) == [1]
+
+
+@pytest.mark.parametrize(
+    ("fetch", "created", "delivered"),
+    [
+        (Fetch("geral", direct=False, after=0, created=5), 5, [1, 2]),
+        (Fetch("geral", direct=False, after=0, created=8), 8, []),
+        (Fetch("geral", direct=True, after=0), 5, []),
+        (Fetch("geral", direct=False, after=LATEST), 5, []),
+    ],
+    ids=["same channel", "same name", "direct messages", "only the latest"],
+)
+def test_page_of_another_inbox_is_used_only_if_it_continues_our_channel(fetch, created, delivered):
+    inbox = Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=BEGAN, after=0, created=5)
+    inbox.on_shared_history(fetch, HistoryPage(tuple(items(1, 2)), index=12, created=created), NOW)
+    assert [message.seq for message in inbox.take()] == delivered

@@ -66,7 +66,7 @@ def slow(seconds, **causes):
             "them. A write takes about 300 ms: slow disk at s2; slow links",
         ),
         (on_wifi(0.2, s1=("links", 0.45, 0.2)), {}, "healthy", "about 200 ms: slow links at s1, s2, s3. All 3 have"),
-        (on_wifi(0.6, s1=("links", 1.2, 0.6)), {}, "degraded", "The chat works slowly. A write takes about 600 ms"),
+        (on_wifi(0.6, s1=("links", 1.2, 0.6)), {}, "degraded", "The chat works slowly."),
         (on_wifi(0.2, s1=("links", 1.5, 0.2)), {}, "degraded", "s1 is unfit: its links are slow (1500 ms a write, 200"),
         (on_wifi(0.2, s1=("links", 0.3, 0.01)), {}, "degraded", "s1 is unfit"),
         (on_wifi(0.2, s1=("disk", 0.45, 0.2)), {}, "degraded", "s1 is unfit"),

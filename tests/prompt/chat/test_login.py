@@ -45,6 +45,23 @@ def shown(session, line):
     return "\n".join(render(execute(session, line)))
 
 
+@pytest.mark.parametrize("logs_out", [False, True])
+def test_login_at_busy_servers_succeeds_and_is_finished_later(window, chat, monkeypatch, logs_out):
+    def refuse(*_arguments, **_options):
+        raise RefusedError("busy", "overloaded")
+
+    session = window()
+    session.is_watched = True
+    with monkeypatch.context() as busy:
+        busy.setattr(type(chat), "places", refuse)
+        assert "Welcome, ana. The servers are busy" in shown(session, "/login ana")
+    if logs_out:
+        session.forget_user()
+    else:
+        assert "You are in geral" in shown(session, session.take_postponed_login())
+    assert session.take_postponed_login() == ""
+
+
 def test_user_can_write_after_typing_only_a_name(window, chat):
     chat.rooms.clear()
     session = window()

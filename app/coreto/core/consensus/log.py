@@ -12,7 +12,7 @@ some more for fast reads. Older batches are read from disk. For example:
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from coreto.core.effects import LogChange, TruncateFrom
@@ -191,11 +191,13 @@ class ReplicatedLog:
         batch = self._batch_at(index)
         return dict(enumerate(batch.entries(), batch.first)) if batch else {}
 
-    def prefetch(self, indexes: Iterable[int]) -> dict[int, Entry]:
-        """Return those of the entries that one query can fetch from disk: the ones with a batch of their own."""
+    def prefetch(self, indexes: Sequence[int]) -> dict[int, Entry]:
+        """Return those of the entries that have a batch of their own, with at most one query."""
         end = min([self.durable_index + 1, *self._window_starts[:1]])
         on_disk = [index for index in indexes if index < end]
         batches = self._stored_log.single_entry_batches(on_disk) if on_disk else []
+        in_window = (self._batch_at(index) for index in indexes if index >= end)
+        batches += [batch for batch in in_window if batch is not None and batch.count == 1]
         return {batch.first: batch.entries()[0] for batch in batches}
 
     def entries(self, first: int, last: int) -> Iterator[tuple[int, Entry]]:

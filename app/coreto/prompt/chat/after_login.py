@@ -33,6 +33,16 @@ def resume_conversations(session: ChatSession, login_index: int) -> Done | Messa
 
     `login_index`: the log index of the login, or 0 if the servers do not report it.
     """
+    try:
+        return _resume(session, login_index)
+    except RefusedError as refusal:
+        if refusal.code != "overloaded" or not session.is_watched:  # only a watched prompt retries by itself
+            raise
+    session.unfinished_login = session.user
+    return Done(_("Welcome, {user}. The servers are busy; your conversations will appear shortly.", user=session.user))
+
+
+def _resume(session: ChatSession, login_index: int) -> Done | Messages:
     saved_user = session.memory.recall(session.user) if session.memory else None
     session.ignored = saved_user.ignored if saved_user else ()
     has_old_file = saved_user is not None and bool(saved_user.joined or saved_user.read)

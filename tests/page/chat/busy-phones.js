@@ -1,0 +1,72 @@
+// The web chat's client code against a scripted server, with timers that fire only on request.
+
+import { setImmediate as settle } from "node:timers/promises";
+
+import { Link } from "../../../app/coreto/page/files/base/link.js";
+import { Talk } from "../../../app/coreto/page/files/chat/talk.js";
+
+let timers = [];
+const addTimer = (run, ms) => timers.push({ run, ms });
+const ignore = () => {};
+Object.assign(globalThis, { setTimeout: addTimer, setInterval: addTimer, clearTimeout: ignore, clearInterval: ignore });
+Object.assign(globalThis, { addEventListener: ignore, document: { addEventListener: ignore } });
+
+const ANSWERS = {
+  "chat/enter": { user: "ana" },
+  "chat/places": { index: 1, places: [{ place: "sala", joined: true, unread: 0, read: 0 }], active: [] },
+  "chat/history": { messages: [], more: false },
+};
+
+async function enteredPhone(answers) {
+  const paths = [];
+  const talk = new Talk(async (path) => (paths.push(path), answers[path]), ignore);
+  const failure = await talk.enter("ana");
+  return { talk, paths, failure };
+}
+
+const CASES = {
+  async login() {
+    const busy = { "chat/enter": { user: "ana", partial: true }, "chat/places": { error: "busy", code: "overloaded" } };
+    const { talk, failure } = await enteredPhone(busy);
+    for (let attempt = 0; attempt < 2; attempt += 1) await timers.at(-1).run();
+    const pauses = timers.map(({ ms }) => ms);
+    Object.assign(busy, ANSWERS);
+    await timers.at(-1).run();
+    return { failure, pauses, place: talk.place };
+  },
+
+  async news(line) {
+    const { talk, paths } = await enteredPhone(ANSWERS);
+    talk.lobby.here = Array(100).fill("somebody");
+    paths.length = 0;
+    talk.hear(line);
+    await settle();
+    return { paths, pause: timers.at(-1).ms };
+  },
+
+  async attempts(path, silentMs) {
+    let attempts = 0;
+    const stream = new ReadableStream({ start: (source) => source.enqueue(Buffer.from('{"alive":true}\n')) });
+    globalThis.fetch = async (wanted, { signal }) => {
+      if (wanted === "live") return { ok: true, body: stream };
+      attempts += 1;
+      return new Promise((_resolve, reject) => signal.addEventListener("abort", reject));
+    };
+    const link = new Link("key", ignore, ignore);
+    Date.now = () => 0;
+    link.open();
+    await settle();
+    timers = [];
+    link.post(path, {});
+    Date.now = () => silentMs;
+    timers[0]?.run();
+    await settle();
+    return attempts;
+  },
+};
+
+export default (name, chance, ...values) => {
+  timers = [];
+  Math.random = () => chance;
+  return CASES[name](...values);
+};

@@ -1,0 +1,46 @@
+"""Phones spread their requests out, and get through soon after an outage."""
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from coreto.client.errors import RefusedError
+from coreto.page.chat.requests import LoginRequest, log_in
+from tests.support.javascript import JavaScriptFunction
+
+phone = JavaScriptFunction(Path(__file__).with_name("busy-phones.js"), seconds=60)
+_close_script = phone.closing_fixture()
+pytestmark = pytest.mark.processes
+
+
+def test_login_route_succeeds_without_the_unread_counts():
+    def places(_user):
+        raise RefusedError("busy", "overloaded")
+
+    chat = SimpleNamespace(ask=lambda _service, user: {"user": user, "index": 7}, places=places)
+    assert log_in(SimpleNamespace(chat=chat), LoginRequest(lang="en", user="ana")) == {"user": "ana", "partial": True}
+
+
+@pytest.mark.parametrize(("chance", "pauses"), [(0, [1000, 2000, 4000]), (1, [3000, 6000, 12000])])
+def test_phone_backs_off_and_opens_its_channel_once_the_servers_have_time(chance, pauses):
+    assert phone("login", chance) == {"failure": {}, "pauses": pauses, "place": "sala"}
+
+
+@pytest.mark.parametrize(
+    ("line", "paths"),
+    [
+        ({"chat": [{"channel": "sala", "change": "rename", "text": "nova"}]}, []),
+        ({"chat": [{"names": True}]}, []),
+        ({"hello": {"right": "chat", "show": 0}}, ["chat/history"]),
+    ],
+)
+def test_news_for_a_hundred_phones_is_followed_up_at_a_random_time(line, paths):
+    assert phone("news", 0.7, line) == {"paths": paths, "pause": 7000}
+
+
+@pytest.mark.parametrize(
+    ("path", "silent_ms", "attempts"), [("chat/send", 5000, 2), ("chat/send", 3000, 1), ("chat/channel", 5000, 1)]
+)
+def test_only_a_message_is_resent_and_only_during_an_outage(path, silent_ms, attempts):
+    assert phone("attempts", 0, path, silent_ms) == attempts
