@@ -124,6 +124,10 @@ def _resume_own_epoch(original: Any, node: Node, now: float) -> None:
         node.replica._become_establishing(now)
 
 
+# Let a lone voter send entries to its learners before its epoch is on disk.
+replace("D3 a lone voter stores its epoch first", Membership, "_is_epoch_stored", lambda self: True)
+
+
 @instead("D4 a failed sync is fatal", Server, "sync")
 def _retry_failed_sync(original: Any, server: Server) -> None:
     """Retry a failed fsync. The second one succeeds, because it has nothing left to write."""

@@ -34,6 +34,12 @@ def entries_of(server, name, *batches, prev=None):
     return from_peer(name, Entries(epoch=server.node.replica.promised, prev=where, batches=batches))
 
 
+def stand_in_epoch_4(server, *voters):
+    """A voter promises only an epoch that is newer than its log, such as `NEW`."""
+    server.node.election.max_epoch_counter = 3
+    return stand(server, *voters)
+
+
 @pytest.fixture
 def b():
     return Server("b", VOTERS)
@@ -128,7 +134,7 @@ def test_candidate_waits_for_its_noop_while_a_voter_copies_the_log():
 def test_candidate_adopts_the_best_log_of_all_servers_that_sent_a_promise():
     """P3 and P4; VR Revisited §4.2: the log of the greatest view, not the longest (scenario S3)."""
     server = server_with_log([OLD])
-    stand(server, "c")
+    stand_in_epoch_4(server, "c")
     server.hear(promise(server, "c", NEW.position))
     assert [(to, message.upto) for to, message in server.said(Fetch)] == [("c", 2)]
     server.hear(entries_of(server, "c", NEW))
@@ -139,7 +145,7 @@ def test_candidate_adopts_the_best_log_of_all_servers_that_sent_a_promise():
 def test_log_of_a_newer_epoch_is_better_than_a_longer_one():
     """§2: "more up to date" compares epochs first."""
     server = server_with_log([NEW])
-    stand(server, "a")
+    stand_in_epoch_4(server, "a")
     server.hear(promise(server, "a", OLD.position))
     assert server.said(Fetch) == []
     assert server.entries() == [Noop(), login(1, "new"), Noop()]
@@ -156,7 +162,7 @@ def test_candidate_waits_until_it_has_received_the_better_log():
 def test_candidate_fetches_entries_again_only_after_its_probe_has_overtaken_them():
     """R1: a probe asks for no entries."""
     server = server_with_log([OLD])
-    stand(server, "c")
+    stand_in_epoch_4(server, "c")
     server.hear(promise(server, "c", NEW.position))
     server.turn(DEFAULTS.prepare_again)
     server.turn(DEFAULTS.prepare_again)
@@ -201,7 +207,7 @@ def test_majority_is_counted_in_the_configuration_of_the_best_log():
     wider: Config = config_of("abcde")
     best = batch_of(3, 1, [Noop(), wider], name="c")
     server = Server("b", VOTERS)
-    stand(server, "c")
+    stand_in_epoch_4(server, "c")
     server.said(Prepare)
     server.hear(promise(server, "c", best.position, wider))
     assert server.said(Fetch) == []
@@ -264,7 +270,7 @@ def test_candidate_that_sends_a_promise_for_a_newer_epoch_becomes_a_follower():
 def test_candidate_outside_the_adopted_configuration_commits_the_log_and_steps_down():
     """C4: its noop commits the entries of the log, and then a voter takes over."""
     b = Server("b", VOTERS)
-    stand(b, "a", "c")
+    stand_in_epoch_4(b, "a", "c")
     without = batch_of(3, 1, [Noop(), config_of("ac")], name="c")
     b.hear(promise(b, "c", without.position, config_of("ac")), promise(b, "a"))
     b.hear(entries_of(b, "c", without))
@@ -288,3 +294,12 @@ def test_candidate_gives_up_if_the_best_log_does_not_continue_its_own(source_has
         server.hear(entries_of(server, "c", better, prev=position(2, 1)))
     assert server.plays(Role.FOLLOWER)
     assert server.entries() == [Noop()]
+
+
+def test_candidate_gives_up_if_the_adopted_log_ends_in_a_newer_epoch():
+    server = Server("b", "abc")
+    stand(server, "a")
+    server.hear(promise(server, "a", NEW.position))
+    server.hear(entries_of(server, "a", NEW))
+    assert server.plays(Role.FOLLOWER)
+    assert (server.disk.batches, server.disk.promised) == ([NEW], NEW.epoch)

@@ -164,8 +164,9 @@ class Membership:
         self._forget_refused(now)
         self._report_missing(coordinator_state, now)
         voters = {voter.replica for voter in self._log.config.voters}
-        # This makes the coordinator send them the log. A promoted learner may still be in `self.learners`.
-        coordinator_state.learners = tuple(replica for replica in self.learners if replica not in voters)
+        if self._is_epoch_stored():
+            # This makes the coordinator send them the log. A promoted learner may still be in `self.learners`.
+            coordinator_state.learners = tuple(replica for replica in self.learners if replica not in voters)
         if not self._may_change:
             return
         if self._replacement is not None:
@@ -174,6 +175,11 @@ class Membership:
             self._begin_replacement(learner, now)
         elif config := self._automatic_change(now):
             self._propose(config, now)
+
+    def _is_epoch_stored(self) -> bool:
+        """A lone voter sends no PREPARE, so it wins before its epoch is on disk. If it sent a learner entries and then
+        crashed, it would use the same epoch again for different ones (D3)."""
+        return self._replica.is_established or len(self._log.voters) > 1
 
     # Learners.
 

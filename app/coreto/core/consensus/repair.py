@@ -334,8 +334,7 @@ class Repair:
         self._outbox.persist(Persist(self._awaited_write, log_changes, repairs=(write,)))
 
     def _promise_epoch_of_entries(self) -> None:
-        """Otherwise we could vote for an older candidate, which would adopt the received entries and append its own
-        after them, so that epochs would decrease along its log (I13)."""
+        """Otherwise we could vote for an older candidate, whose noop must not follow these entries (I13)."""
         self._promise_at_least(self._unverified_batches[-1].epoch)
 
     def _promise_at_least(self, epoch: Epoch) -> None:

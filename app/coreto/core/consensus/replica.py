@@ -186,7 +186,7 @@ class Replica:
     # Changes of role.
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
-        """Start a candidacy for a new epoch (P1)."""
+        """Start a candidacy for a new epoch (P1, D3)."""
         # `max_epoch_counter` comes from what other servers have told us, also of epochs that we never promised.
         counter = max(self._election.max_epoch_counter, self.promised.counter) + 1
         self.promise(Epoch(counter, self._me))
@@ -199,7 +199,14 @@ class Replica:
 
     def _establish_if_elected(self, now: float) -> None:
         """Become ESTABLISHING if a majority has promised our epoch, and we have adopted the best of their logs."""
-        if self.candidacy is not None and not self.candidacy.has_failed and self.candidacy.is_complete:
+        if self.candidacy is None or self.candidacy.has_failed or not self.candidacy.is_complete:
+            return
+        if self.log.last.epoch > self.promised:
+            # Our noop must not follow entries of a newer epoch (I13). They can come from JetStream, or from a log that
+            # a release before 0.12 has repaired.
+            self.promise(self.log.last.epoch)
+            self.become_follower(now, "voter_promised_newer")
+        else:
             self._become_establishing(now)
 
     def _become_establishing(self, now: float) -> None:
