@@ -97,12 +97,25 @@ INVARIANTS = {
     "I6": N_("a server forgot what it had promised"),
     "I7": N_("a write was acknowledged, but is not stored by a majority"),
     "I8": N_("a request took effect twice, or not at all"),
+    "I9": N_("a read missed a committed write"),
     "I10": N_("an uncommitted message was published"),
     "I11": N_("more than one voter was added or removed at the same time"),
     "I12": N_("servers have different states after applying the same log"),
     "I13": N_("the epochs or Lamport timestamps in the log are out of order"),
+    "A2": N_("a server accepted entries that don't match its promise"),
+    "A5": N_("a server acknowledged an entry that is not on its disk"),
+    "A6": N_("a follower committed an entry that no coordinator had confirmed"),
+    "C1": N_("a coordinator committed an entry before a majority had stored it in that epoch"),
+    "D1": N_("a server acted in an epoch before storing it on disk"),
+    "D5": N_("a server discarded entries that may be committed"),
+    "D6": N_("a server skipped the check for an old copy of a disk"),
+    "M2": N_("a server changed the voters unsafely, or used the wrong ones"),
+    "P1": N_("a candidate used an epoch that is not new and its own"),
+    "P2": N_("a server's vote contradicts its promise or its log"),
+    "P3": N_("a candidate won without a majority, or without its best log"),
+    "ReadIndex": N_("a linear read was answered before a majority had confirmed the coordinator"),
 }
-"""Sentences for violations of the invariants in replication.md §13. For one without, its code is shown instead."""
+"""Sentences for the invariants and step checks of replication.md §13. For one without, its code is shown instead."""
 
 
 def sentence_for_code(sentences: Mapping[str, str], code: str, **fields: object) -> str:

@@ -2,7 +2,8 @@
 
 The checkers see all servers at once. The first server that commits an index defines the entry there (`committed`), and
 everything later is compared with that. The first violation ends the run. I1, I2, … are the numbers of the invariants in
-docs/design/replication.md §13; each check below states the one that it tests.
+docs/design/replication.md §13; each check below states the one that it tests. After `enable_step_checks`, the
+checkers also pass each step to `step_checks`.
 
 `simulator.server` calls the public methods when the event in their name happens. The *chain hash* of an entry is the
 running checksum of the log up to it, so equal chain hashes mean equal logs. A *digest* is the state hash.
@@ -10,13 +11,21 @@ running checksum of the log up to it, so equal chain hashes mean equal logs. A *
 
 from __future__ import annotations
 
+import sys
+
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import CHECKED, Tables
+from coreto.core.consensus.log import ReplicatedLog
+from coreto.core.effects import Route
 from coreto.core.server.node import Node
 from coreto.journal.events import Event
 from coreto.simulator.chat_model import HIDDEN, PRIVATE
 from coreto.simulator.disk import Disk, configs_in
+from coreto.simulator.disk_checks import DiskChecks
+from coreto.simulator.epoch_history import EpochHistory
+from coreto.simulator.server_inputs import DirectRequest
+from coreto.simulator.step_checks import StepChecks
 from coreto.simulator.virtual_time import Scheduler
 from coreto.wire.broker_messages import Answers, BackendMessage
 from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, is_majority
@@ -76,6 +85,15 @@ class Checkers:
         """Number of snapshots that were installed."""
         self.with_damaged_tables: set[Disk] = set()
         """The disks on which a fault has changed a derived table, until their tables are replaced."""
+        self._synced_promises: dict[Disk, Epoch] = {}
+        self.history = EpochHistory(initial_config)
+        self._disk_checks: DiskChecks | None = None
+        self._step_checks: dict[str, StepChecks] = {}
+        """The checks of each server's latest run, by server name; empty unless step checks are enabled."""
+
+    def enable_step_checks(self) -> None:
+        """Fail at the first step that breaks a rule, even if it does no harm. Call this before any server starts."""
+        self._disk_checks = DiskChecks(self.committed, self._fail)
 
     # Events of the run.
 
@@ -83,6 +101,7 @@ class Checkers:
         """Check every change to the log on this disk from here on. Return the same disk."""
         self._disks[disk.replica] = disk
         disk.watch = self._disk_changed
+        disk.after_sync = self._disk_synced
         return disk
 
     def started(self, node: Node) -> None:
@@ -91,6 +110,25 @@ class Checkers:
         self._commit_indexes[node.identity.replica] = 0
         self._garbled.discard(node.identity.name)
         self._nodes[node.identity.name] = node
+        if self._disk_checks is not None:
+            disk = self._disks[node.identity.replica]
+            self._disk_checks.started(disk)
+            self._step_checks[disk.name] = StepChecks(disk, self.history, self._fail)
+
+    def received(
+        self, name: str, message: PeerMessage | BackendMessage | DirectRequest, *, was_handled: bool = True
+    ) -> None:
+        """Record a message as evidence for the server's next steps, unless its `MessageFilter` has dropped it."""
+        if was_handled and (steps := self._step_checks.get(name)):
+            if isinstance(message, PeerMessage):
+                steps.received(message)
+            else:
+                steps.reads.received(message)
+
+    def replied(self, name: str, route: Route, body: bytes) -> None:
+        """Check a reply on a server's own port."""
+        if steps := self._step_checks.get(name):
+            steps.reads.replied(route, body)
 
     def garbled(self, name: str) -> None:
         """Record that a server's memory is corrupt until the server restarts."""
@@ -108,6 +146,8 @@ class Checkers:
 
     def sent(self, source: Node, message: PeerMessage) -> None:
         """Check the sender of an APPEND: it is the only coordinator of its epoch (I1), and lacks no committed entry."""
+        if steps := self._step_checks.get(source.identity.name):
+            steps.sent(message)
         if not isinstance(message, Append):
             return
         incarnation = (message.sender, message.incarnation)
@@ -124,6 +164,8 @@ class Checkers:
         """Check that every acknowledged write is on the disks of a majority (I7)."""
         if not isinstance(message, Answers):
             return
+        if steps := self._step_checks.get(name):
+            steps.reads.sent(message)
         for answer in message.items:
             # Only writes have a positive number.
             if answer.number > 0 and answer.code in ("ok", "refused"):
@@ -183,6 +225,14 @@ class Checkers:
             for index in range(previous_commit + 1, commit + 1):
                 self._check_committed_entry(node, index)
             self._commit_indexes[node.identity.replica] = commit
+        if steps := self._step_checks.get(name):
+            has_new_entries = not self.history.is_known(node.log.last)
+            if has_new_entries:
+                self._report_new_entries(steps, node.log)
+            if commit != previous_commit:
+                steps.committed(commit)
+            if has_new_entries:
+                steps.check_new_configs()
         if name in self._garbled:
             return
         digest = self._digests.setdefault(node.chat.applied, node.chat.digest)
@@ -190,6 +240,20 @@ class Checkers:
             self._fail("I12", f"{name} has another state than others at {node.chat.applied}")
 
     # Checks.
+
+    def _report_new_entries(self, steps: StepChecks, log: ReplicatedLog) -> None:
+        previous = log.last
+        while not self.history.is_known(previous):
+            previous = log.position_at(log.batch_start(previous.index) - 1)
+        steps.appended(previous, log.read_range(previous.index, log.last.index, sys.maxsize))
+
+    def _disk_synced(self, disk: Disk) -> None:
+        promised = disk.promised
+        if promised < self._synced_promises.get(disk, promised):
+            self._fail("I6", f"{disk.name} promised less than before")
+        self._synced_promises[disk] = promised
+        if self._disk_checks is not None:
+            self._disk_checks.synced(disk)
 
     def _check_committed_entry(self, node: Node, index: int) -> None:
         own_entry = (node.log.position_at(index).epoch, node.log.chain_at(index))
@@ -243,9 +307,8 @@ class Checkers:
     def _disk_changed(self, disk: Disk, change: int | Batch) -> None:
         """Check a change to the log before it is made. `change` is a batch to write, or the index from which the log is
         truncated."""
-        # The promised epoch never decreases.
-        counter, replica = disk.meta.get("promised", (0, ""))
-        promised = Epoch(int(counter), str(replica))
+        # Unlike `_disk_synced`, this also notices an old copy of the disk.
+        promised = disk.promised
         if promised < self._promised.get(disk.replica, promised):
             self._fail("I6", f"{disk.name} promised less than before")
         self._promised[disk.replica] = promised
@@ -258,11 +321,17 @@ class Checkers:
             if previous_batch is not None and previous_batch.epoch > change.epoch:
                 self._fail("I13", f"the epoch decreases at entry {change.first} of {disk.name}")
             self._check_configs(disk, change)
+            if self._disk_checks is not None:
+                self._disk_checks.writing(disk, change)
             return
-        # A truncation removes no committed entry.
+        # The majority that committed an entry has promised that epoch, and must keep the entry. Another server may
+        # still lose its copy to a late APPEND from an older epoch.
         last_index = disk.batches[-1].last if disk.batches else 0
         for index in range(change, last_index + 1):
-            if self._is_on_disk(disk, index, self.committed.get(index)):
+            if (
+                self._is_on_disk(disk, index, self.committed.get(index))
+                and promised >= self._committed_in[index - 1][0]
+            ):
                 self._fail("I5", f"{disk.name} truncates at {change} and loses {index}, which is committed")
 
     def _check_configs(self, disk: Disk, batch: Batch) -> None:

@@ -19,7 +19,7 @@ from coreto.core.consensus.peer_memory import is_peer_memory_key
 from coreto.core.effects import Persist, RepairWrite, SnapshotWrite, persist_discarding_tables
 from coreto.core.interfaces import DamagedRange, DamageError, Key, Value
 from coreto.core.server.stored_state import StoredState
-from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
+from coreto.wire.log import POSITION_ZERO, Batch, Config, Epoch, Position, Voter, may_hold_config, slice_batch
 
 
 class Table:
@@ -86,17 +86,27 @@ class Disk:
         against which a repaired copy can be verified."""
         self.watch: Callable[[Disk, int | Batch], None] = lambda disk, change: None
         """Gets the disk and the change: a batch to write, or the index from which the log is truncated."""
+        self.after_sync: Callable[[Disk], None] = lambda disk: None
+
+    @property
+    def promised(self) -> Epoch:
+        counter, replica = self.meta.get("promised", (0, ""))
+        return Epoch(int(counter), str(replica))
+
+    @property
+    def last(self) -> Position:
+        """The position of the last entry, even if it is damaged."""
+        return self.batches[-1].position if self.batches else POSITION_ZERO
 
     def start(self) -> StoredState:
         """Store the next incarnation number, and return the stored state of the server."""
         self.incarnation += 1
         self._staged.clear()
-        counter, replica = self.meta.get("promised", (0, ""))
         checkpoint, digest = self.meta.get("checkpoint", (0, 0))
         return StoredState(
             identity=ServerIdentity(self.name, self.replica, self.cluster, self.incarnation),
             initial_config=self.initial_config,
-            promised=Epoch(int(counter), str(replica)),
+            promised=self.promised,
             commit=int(self.meta.get("commit", (0,))[0]),
             published=int(self.meta.get("published", (0,))[0]),
             checkpoint=int(checkpoint),
@@ -141,6 +151,7 @@ class Disk:
             self.tables[write.table].write(write.key, write.value)
         if persist.snapshot is not None:
             self._write_snapshot(persist.snapshot)
+        self.after_sync(self)
 
     def _write_snapshot(self, write: SnapshotWrite) -> None:
         if write.clear:

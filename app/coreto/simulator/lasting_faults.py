@@ -1,7 +1,7 @@
 """Leaves a fault in force, and checks how fast the chat is, and how often the coordinator changes.
 
 A random run (`run`) ends all faults before it demands progress, so it cannot see a cluster that stays slow. These are
-the invariants L5 and L6 of docs/design/replication.md. A seed chooses the fault, its server and its strength.
+the invariants L3, L5 and L6 of docs/design/replication.md. A seed chooses the fault, its server and its strength.
 """
 
 from __future__ import annotations
@@ -148,6 +148,16 @@ class LastingFaults:
         self.wait(REACTION_SECONDS)
         if self.changes:
             self._fail("L6", f"{case} ({part}): the coordinator changes {self.changes} times")
+
+    def check_no_fault(self, seconds: float) -> None:
+        """Check that no server starts an epoch, even one that it doesn't win, in a busy and then idle chat (L3)."""
+        disks = [server.disk for server in self.cluster.servers.values()]
+        epoch = max(disk.promised for disk in disks)
+        self.write(seconds / 2)
+        self.wait(seconds / 2)
+        for disk in disks:
+            if disk.promised > epoch:
+                self._fail("L3", f"{disk.name} has promised {disk.promised} without a failure")
 
     def _hiccups(self, part: str) -> None:
         for _ in range(3):

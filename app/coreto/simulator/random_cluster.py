@@ -83,6 +83,8 @@ class SeededCluster(Cluster):
         self._initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
         stream_checkers = StreamCheckers(scheduler, self._initial_config, self.stream)
         self.checkers = stream_checkers if full_profile.is_streamed else Checkers(scheduler, self._initial_config)
+        if not full_profile.is_streamed:
+            self.checkers.enable_step_checks()
         self.broker = Broker(self)
         self.reference = Reference(self)
         for rank, name in enumerate(names, 1):

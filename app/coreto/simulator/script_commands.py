@@ -57,7 +57,7 @@ CLOCK_JUMP_MAX = 1e9
 """Maximum jump of a wall clock, in seconds."""
 OPERATOR = "operator"
 """The name of the client that changes members."""
-STAGE_USAGE = "stage SERVERS [silent] [broker] [reference] [small] [no-preempt] [together]"
+STAGE_USAGE = "stage SERVERS [silent] [broker] [reference] [small] [no-preempt] [together] [strict]"
 GENESIS_USAGE = "genesis NAME ... | NAME ..."
 
 Handler = Callable[[Stage, list[str]], None]

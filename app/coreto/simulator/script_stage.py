@@ -50,7 +50,7 @@ from coreto.texts import N_
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Hello, HelloReply, PeerMessage, StillFollowing
 
-FLAGS = ("silent", "broker", "reference", "small", "no-preempt", "together")
+FLAGS = ("silent", "broker", "reference", "small", "no-preempt", "together", "strict")
 """Options of a stage (docs/design/scripts.md)."""
 ONE_BATCH = 1
 """Bytes of log in an APPEND on a `small` stage, so that each message carries only one batch."""
@@ -137,6 +137,12 @@ class Links:
 
     def is_held(self, message: QueuedMessage) -> bool:
         return any(hold.matches(message) for hold in self._holds)
+
+    def is_kind_held(self, source: str, target: str, kind: str) -> bool:
+        """Whether a hold on this link names this very kind, rather than all kinds."""
+        return any(
+            hold.kind == kind and hold.source in (ANY, source) and hold.target in (ANY, target) for hold in self._holds
+        )
 
 
 class MidpointRandom(random.Random):
@@ -435,8 +441,9 @@ class Stage(Cluster):
     # Special links.
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
-        """Queue a message for another server. HELLO messages need no command: `greet` delivers them."""
-        if isinstance(message, Hello | HelloReply):
+        """Queue a message for another server. HELLO messages need no command: `greet` delivers them, unless a `hold`
+        names their kind."""
+        if isinstance(message, Hello | HelloReply) and not self.links.is_kind_held(source, target, kind_of(message)):
             self._hello_deliveries.append(partial(self._deliver_hello, source, target, message))
             self.scheduler.at(self.scheduler.now, self.greet)
         else:
@@ -487,6 +494,8 @@ def new_stage(count: int, flags: Collection[str] = (), sink: Sink | None = None)
     names = [f"s{number}" for number in range(1, count + 1)]
     ranks = {} if {"silent", "reference"} & set(flags) else {name: rank for rank, name in enumerate(names, 1)}
     stage.add_cluster(CLUSTER, names, ranks)
+    if "strict" in flags:
+        stage.checkers_by_cluster[0].enable_step_checks()
     if "broker" in flags:
         stage.broker = Broker(stage)
     if "reference" in flags:

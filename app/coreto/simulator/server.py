@@ -367,14 +367,17 @@ class Server(VirtualRole):
         traffic = self._traffic
         if isinstance(item, PeerMessage):
             was_handled = node.on_peer(item, now)
+            self._checkers.received(self.name, item, was_handled=was_handled)
             if traffic is not None:
                 traffic.from_peer(item, was_handled=was_handled)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
+            self._checkers.received(self.name, item)
             if traffic is not None:
                 traffic.from_broker(item)
         elif isinstance(item, DirectRequest):
             node.on_request(item.route, item.raw, now, source=item.source)
+            self._checkers.received(self.name, item)
             if traffic is not None:
                 traffic.from_direct_client(item.raw)
         elif isinstance(item, RankReply):
@@ -540,6 +543,7 @@ class Server(VirtualRole):
             self._cluster.answer_new_server(self.name, route[1].decode(), body)
         else:
             self._check_reply(body)
+            self._checkers.replied(self.name, route, body)
             self._cluster.answer(route, body)
 
     def _check_reply(self, body: bytes) -> None:

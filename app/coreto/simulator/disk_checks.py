@@ -1,0 +1,35 @@
+"""The step checks that outlast a server's restarts: those of its disk and of its repairs (see `step_checks`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from coreto.simulator.disk import Disk
+from coreto.wire.log import Batch, Epoch, Position
+
+
+class DiskChecks:
+    """Checks the writes to all disks of a cluster."""
+
+    def __init__(self, committed: Mapping[int, tuple[Epoch, int]], fail: Callable[[str, str], None]) -> None:
+        """`committed`: the epoch and the chain hash of each committed entry."""
+        self._committed = committed
+        self._fail = fail
+        self._log_ends: dict[Disk, Position] = {}
+
+    def writing(self, disk: Disk, batch: Batch) -> None:
+        """Only a repair writes over entries. It must store the original ones, or committed ones."""
+        replaced = disk.written_at(batch.last)
+        if replaced is None or replaced.epoch == batch.epoch:
+            return
+        if self._committed.get(batch.last) != (batch.epoch, batch.chain):
+            self._fail("D5", f"{disk.name} repairs entry {batch.last} with a different one that is not committed")
+
+    def synced(self, disk: Disk) -> None:
+        last = self._log_ends[disk] = disk.last
+        if last.epoch > disk.promised:
+            self._fail("A2", f"{disk.name} stores an entry of {last.epoch} without promising that epoch")
+
+    def started(self, disk: Disk) -> None:
+        if self._log_ends.get(disk, disk.last) != disk.last:
+            self._fail("D5", f"{disk.name} has stored {self._log_ends[disk]}, but starts with {disk.last}")
