@@ -1,5 +1,5 @@
-# Runs the tests that CI leaves out, in parts of at most 20 minutes on two cores. Further jobs look for races under new
-# seeds, and imitate Windows and macOS. A failure prints the command that repeats it.
+# Runs the tests that CI leaves out, in parts of at most 20 minutes on two cores. Further jobs look for races and
+# consensus bugs under new seeds, and imitate Windows and macOS. A failure prints the command that repeats it.
 name: nightly
 
 on:
@@ -29,6 +29,8 @@ jobs:
           - { name: scripts, command: .ci/run --nightly tests/house }
 
           - { name: races, command: scripts/races --minutes 15 }
+          - name: orders
+            command: scripts/install --dev && .venv/bin/python -m tests.simulator.search.orders --seconds 600 --first $(date +%s)
           - { name: wine, command: scripts/test --like wine }
           - { name: coarse-clock, command: scripts/test --like coarse-clock }
           - { name: one-loopback, command: scripts/test --like one-loopback }

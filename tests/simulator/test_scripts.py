@@ -16,6 +16,7 @@ from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.script import SCRIPTS, run_script
 from coreto.simulator.script_expectations import ExpectationError
 from tests.simulator.mutants import FOUND_BY
+from tests.simulator.search.mutants import FIRST_SEEDS
 from tests.support.variants import marked
 
 FILES = sorted(Path(str(SCRIPTS)).glob("*.txt"))
@@ -52,10 +53,17 @@ def test_script_fails_when_its_protocol_rule_is_removed(path):
     assert getattr(caught.value, "invariant", "expect") == head(VERDICT, path)
 
 
+@pytest.mark.nightly("repeats every script; in CI, the search covers the step checks")
+@pytest.mark.parametrize("path", FILES, ids=stem)
+def test_script_passes_the_step_checks(path):
+    strict = re.sub(r"^stage .*", r"\g<0> strict", path.read_text("utf-8"), flags=re.MULTILINE)
+    assert run_script(strict) == strict
+
+
 def test_every_scenario_has_a_script():
     assert {path.stem.partition("-")[0] for path in FILES} >= {f"S{number:02}" for number in SCENARIOS}
 
 
 def test_every_removable_rule_is_covered_by_a_seed_or_a_script():
     of_puzzles = {puzzle.removal for puzzle in puzzles().values()}
-    assert RULES.keys() == FOUND_BY.keys() | of_puzzles | {head(MUTATION, path) for path in FILES}
+    assert RULES.keys() == FOUND_BY.keys() | FIRST_SEEDS.keys() | of_puzzles | {head(MUTATION, path) for path in FILES}
