@@ -11,6 +11,7 @@ import codecs
 import os
 import re
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -73,6 +74,15 @@ def read_file(path: Path, bytes_max: int, fallback_encoding: str = "") -> str:
         raise UnreadableError(reason, raw.count(b"\n", 0, error.start) + 1) from None
     # `copy a + b` on Windows ends a file with Ctrl-Z, and a file that is converted twice has `\r\r\n`.
     return re.sub(r"\r\r?\n|\r", "\n", text.removesuffix("\x1a"))
+
+
+def file_in(folder: Path, name: str) -> Path:
+    """Return the path of a file in a folder, ignoring case as Windows does. An exact match wins, and is also returned
+    if there is no such file."""
+    with suppress(OSError):
+        if not os.path.lexists(folder / name):
+            return min((path for path in folder.iterdir() if path.name.lower() == name.lower()), default=folder / name)
+    return folder / name
 
 
 def open_as_utf8(path: Path) -> BinaryIO:

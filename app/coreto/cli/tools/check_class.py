@@ -27,6 +27,7 @@ from coreto.output.control_characters import write_lines
 from coreto.output.json_data import as_json
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.user_text import file_in
 from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.files import CORRECTIONS_FILE, read_corrections
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending
@@ -191,8 +192,8 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
     corrections = read_corrections(path)
     report = _judge_and_save(record, results_folder, edition, corrections)
     # Report each correction that matches nothing as an error in its file.
-    if (path / CORRECTIONS_FILE).is_file():
-        file = read_toml_file(path / CORRECTIONS_FILE)
+    if (settings_file := file_in(path, CORRECTIONS_FILE)).is_file():
+        file = read_toml_file(settings_file)
         problem = _("the reading has no such row, or the row cannot have this meaning")
         file.refuse((("tap", *key.split("/", 1)), problem) for key in report.unmatched if key in corrections.by_row())
     return GroupResults(record.name or path.name, system=report), results_folder

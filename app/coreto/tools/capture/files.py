@@ -29,7 +29,7 @@ import msgspec
 from coreto.journal.sink import Sink
 from coreto.texts import ExplainedError, _
 from coreto.texts.toml_file import read_toml_file
-from coreto.texts.user_text import encoding_of, reason_of
+from coreto.texts.user_text import encoding_of, file_in, reason_of
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema, SchemaError
@@ -146,7 +146,7 @@ def read_protos(locations: Iterable[Path]) -> Schema:
 def read_corrections(location: Path) -> Corrections:
     """Read the table `[tap]` of a file, or of the `check.toml` in a folder if it has one. Raise `TomlError` if it
     cannot be used."""
-    path = location / CORRECTIONS_FILE if location.is_dir() else location
+    path = file_in(location, CORRECTIONS_FILE) if location.is_dir() else location
     if path is not location and not path.is_file():
         return Corrections()
     file = read_toml_file(path, TEXT_BYTES_MAX)

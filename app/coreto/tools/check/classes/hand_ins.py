@@ -134,7 +134,7 @@ def _project_score(path: Path) -> int:
 
 
 def _has_project(files: Iterable[Path]) -> bool:
-    return any(file.name == FILE or compose_files([file]) for file in files)
+    return any(file.name.lower() == FILE or compose_files([file]) for file in files)
 
 
 def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
@@ -180,7 +180,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
             path = scratch / str(level) / "project"
         files = list(files_in(path))
         composes = compose_files(files)
-        settings = [file for file in files if file.name == FILE]
+        settings = [file for file in files if file.name.lower() == FILE]
         archives = [file for file in files if archive_ending(file)]
         if composes or settings or not archives or level == NESTING_MAX:
             break

@@ -18,6 +18,7 @@ import msgspec
 
 from coreto.texts import _
 from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.user_text import file_in
 from coreto.tools.check.programs.report import Recipe
 from coreto.tools.check.programs.shell import CommandError, split_command
 
@@ -64,7 +65,7 @@ class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 def read_submission(folder: Path) -> Submission | None:
     """Read the `check.toml` in a folder; return None if there is none. Raise `SubmissionError` if it cannot be used."""
-    path = folder / FILE
+    path = file_in(folder, FILE)
     if not path.is_file():
         return None
     try:

@@ -17,6 +17,7 @@ import zmq
 
 from coreto.faults.links import Partition
 from coreto.texts import ExplainedError, _
+from coreto.texts.user_text import file_in
 from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
 from coreto.tools.capture.files import CORRECTIONS_FILE, find_protos, read_corrections
 from coreto.tools.check.editions import Edition
@@ -98,7 +99,7 @@ def record_system(
             record.members = [_project_container(container) for container in run.containers.values()]
             record.protos = _proto_files(run.folder)
             # A `check.toml` beside the chosen compose file counts before the one at the top of the project.
-            corrections_file = (run.folder / setup.file).parent / CORRECTIONS_FILE
+            corrections_file = file_in((run.folder / setup.file).parent, CORRECTIONS_FILE)
             has_own_corrections = setup.file and corrections_file.is_file()
             record.corrections = read_corrections(corrections_file if has_own_corrections else run.folder)
             run.build(_build_reporter(report_progress, stop), report_progress)
