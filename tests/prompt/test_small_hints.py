@@ -14,6 +14,7 @@ from coreto.prompt.cluster.scenario_player import ScenarioPlayer
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.names.protection import offer_protection
 from coreto.prompt.session import ChatSession
 from coreto.views.why import why_coordinator
 from tests.support.observations import viewed
@@ -110,3 +111,15 @@ def test_command_without_its_slash_is_sent_only_when_typed_twice(session, chat, 
     assert not chat.rooms["geral"]
     execute(session, word)
     assert [row.message for row in chat.rooms["geral"]] == [word]
+
+
+def test_protect_command_accepts_the_offer_to_protect(session, chat):
+    execute(session, "/login ana")
+    session.name_dialogue.is_with_person = True
+    assert offer_protection(session, postponed="/invite")
+    execute(session, "/protect")
+    assert (chat.protected_names(), session.notices.take_news(), list(session.queued_commands)) == (
+        ["ana"],
+        [],
+        ["/invite"],
+    )

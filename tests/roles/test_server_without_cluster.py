@@ -114,3 +114,18 @@ def test_listed_servers_that_do_not_answer_are_named(reference, member, start, m
     wait_until(lambda: member.poll(0), "it asks the listed server")
     monkeypatch.setattr(ClusterDiscovery, "has_timed_out", lambda _self, _now: True)
     assert f"cannot reach the servers at {member.last_endpoint.decode()}." in failure_of(server)
+
+
+def test_servers_that_are_still_forming_a_cluster_are_not_blamed_on_a_firewall(reference, member, start, monkeypatch):
+    def has_given_up():
+        if member.poll(0):
+            answer(member, packed("members", status="erro", code="no_coordinator"))
+        return server.failure
+
+    replies = []
+    monkeypatch.setattr(ClusterDiscovery, "on_members", lambda _self, data: replies.append(data))
+    monkeypatch.setattr(ClusterDiscovery, "has_timed_out", lambda _self, _now: bool(replies))
+    server = start()
+    answer(reference, list_of(member))
+    wait_until(has_given_up, "the server gives up")
+    assert "the same --genesis N" in str(server.failure)

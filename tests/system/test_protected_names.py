@@ -22,9 +22,9 @@ from coreto.journal.events import Applied
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.admin.requests import ShowPage
 from coreto.launcher.jetstream.nats import OWN
+from coreto.page.chat.commands import COMMANDS_BY_LEVEL
 from coreto.page.chat.routes import ChatRoutes
 from coreto.page.timeline.diagrams import KINDS
-from coreto.page.web.access_keys import COMMANDS
 from coreto.page.web.routes import ServerPart
 from coreto.prompt.commands import BY_NAME
 from coreto.wire.envelope import read_reply, write_request
@@ -160,7 +160,10 @@ def test_classmate_gets_neither_the_private_text_nor_the_code(context):
         applied = owner.ask("users", level="linear")["index"]
         received = [*try_services(context, [cluster.broker, *servers]), *(reader.heard for reader in readers)]
         received += [*try_routes(phones, sent[-1]), *try_routes(screens, sent[-1])]
-        examples = [BY_NAME[name].example for name in sorted((COMMANDS["chat"] | COMMANDS["watch"]) - {"logout"})]
+        examples = [
+            BY_NAME[name].example
+            for name in sorted((COMMANDS_BY_LEVEL["chat"] | COMMANDS_BY_LEVEL["watch"]) - {"logout"})
+        ]
         received += map(screen.run, ["/history @bia", "/search nota", f"/why entry {sent[-1]}", *examples])
         events = control.events(10_000, traffic=True)
         later = [

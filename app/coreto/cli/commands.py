@@ -49,6 +49,8 @@ class Command(NamedTuple):
     """The flags in a list exclude each other."""
     actions: tuple[Command, ...] = ()
     """Subcommands; they also accept the flags of this command."""
+    description: str = ""
+    """The introduction in the command's own `--help`; by default, `help`."""
 
 
 def switch(name: str, help_text: str = argparse.SUPPRESS, **settings: object) -> Flag:
@@ -749,6 +751,9 @@ COMMANDS = (
             switch("--events-json",
                    N_("print events as JSON lines for a service log, without the messages between programs")),
             JOURNAL, OLDER_FORMS),
+    ), description=N_(
+        "Start a cluster on this machine, with a chat prompt and the web interface. Messages are kept for the next "
+        "start. For example: coreto up --servers 5 --bots 2"
     )),
     *ROLE_COMMANDS, *CLIENT_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
     *JOURNAL_COMMANDS, *LAB_COMMANDS, CHECK,

@@ -97,7 +97,9 @@ def _add_command(
     commands: argparse._SubParsersAction[_Parser], command: Command, parent_flags: Sequence[Flag] = ()
 ) -> None:
     """`parent_flags` contains the flags of the parent command. This command accepts them too."""
-    parser = commands.add_parser(command.name, help=_(command.help))
+    summary = _(command.help)
+    description = _(command.description) if command.description else f"{summary[0].upper()}{summary[1:]}."
+    parser = commands.add_parser(command.name, help=summary, description=description)
     sections: dict[str, argparse._ActionsContainer] = {"": parser}
     for item in command.flags:
         flags = item if isinstance(item, list) else [item]
@@ -232,9 +234,9 @@ def _with_command_first(arguments: list[str], parser: argparse.ArgumentParser, c
 
 
 def _unknown_command_error(word: str, commands: Iterable[str]) -> str:
-    from coreto.prompt.interpreter.name_suggestions import nearest
+    from coreto.prompt.interpreter.name_suggestions import nearest_command
 
-    if suggestion := nearest(word, commands):
+    if suggestion := nearest_command(word, list(commands)):
         return _("there is no command '{word}' (did you mean '{near}'?)", word=word, near=suggestion)
     return _("there is no command '{word}'", word=word)
 

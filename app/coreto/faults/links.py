@@ -102,7 +102,7 @@ class Partition(LinkFault, frozen=True, tag="cut"):
     help = N_("cut the network between groups")
     example = "/partition s1 | s2,s3"
     second_example = "/partition s1 -> s2"
-    aliases = "split particionar separar"
+    aliases = "split cut particionar separar cortar"
     argument_label = N_("A | B,C [--kind KIND]")
     start_sentence = N_("messages from {source} to {target} no longer get through")
     end_sentence = N_("messages from {source} to {target} get through again")
@@ -160,7 +160,7 @@ class Drop(LinkFault, frozen=True, tag="drop"):
     help = N_("drop some of the messages")
     example = "/drop s1 s2 30% --kind append"
     second_example = "/drop s1 -> broker 100%"
-    aliases = "lose perder"
+    aliases = "lose perder descartar"
     start_sentence = N_("{share} of the messages from {source} to {target} are being lost")
     end_sentence = N_("messages from {source} to {target} are no longer dropped")
     active_description = N_("{share} of the messages are lost")
@@ -222,7 +222,7 @@ class Heal(Fault, ControlRequest, frozen=True, tag="heal"):
     example = "/heal"
     second_example = "/heal s1 s2"
     argument_label = N_("A B")
-    aliases = "repair curar reparar"
+    aliases = "repair mend curar reparar consertar"
     injected_reply = N_("All programs can reach each other again: no network fault is active any more.")
 
     @classmethod

@@ -157,7 +157,7 @@ class Kill(RoleFault, frozen=True, tag="kill"):
     cut: KillPoint | None = None
     help = N_("kill a program now, or at its next write")
     example = "/kill s3 --at after-persist"
-    aliases = "matar"
+    aliases = "crash matar derrubar"
     argument_label = N_("--at POINT")
     choices = tuple(f"{KILL_POINT_FLAG} {cut}" for cut in KILL_POINTS)
     parse_argument = staticmethod(_read_kill_point)
@@ -195,7 +195,7 @@ class Restart(RoleFault, frozen=True, tag="restart"):
     help = N_("restart a program, or start a server with a blank disk")
     example = "/restart s3"
     second_example = "/restart s3 --blank-disk"
-    aliases = "start reiniciar"
+    aliases = "start reiniciar iniciar"
     argument_label = N_("--blank-disk")
     choices = (BLANK_FLAG,)
     parse_argument = staticmethod(_read_blank)

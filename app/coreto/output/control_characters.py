@@ -14,6 +14,7 @@ from typing import TextIO
 
 DUMB_TERMINALS = frozenset({"dumb", "unknown"})
 """Values of TERM for terminals without cursor movement."""
+ERASE_SCROLLBACK = "\x1b[3J"
 SUBSTITUTES = {
     "✓": "+",
     "…": "...",
@@ -32,6 +33,9 @@ SUBSTITUTES = {
     "⋮": ":",
     "✗": "x",
     "▲": "^",
+    "↑": "^",
+    "↓": "v",
+    "≈": "~",
     **dict(zip("▁▂▃▄▅▆▇█", "_.,-=+*#", strict=True)),
 }
 """Replacements for our own signs, if the encoding of a stream lacks them."""
@@ -99,6 +103,12 @@ def write_lines(stream: TextIO, lines: Iterable[str], *, before: str = "", after
         text = text.encode(encoding, "backslashreplace").decode(encoding)
     stream.write(text)
     stream.flush()
+
+
+def narrow_substitutes(encoding: str) -> dict[int, str]:
+    """Return a `str.translate` table for the signs that an encoding lacks. Each substitute takes one column, so text
+    that is already laid out keeps its width."""
+    return {ord(sign): text[-1] for sign, text in SUBSTITUTES.items() if not sign.encode(encoding, "ignore")}
 
 
 def _ascii_if_json(line: str) -> str:

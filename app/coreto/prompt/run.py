@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, TextIO
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
-from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
+from coreto.output.control_characters import DUMB_TERMINALS, narrow_substitutes, visible, write_lines
 from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.interfaces import ChatConnection, Memory
 from coreto.prompt.screen.line_mode import LineMode
@@ -162,4 +162,7 @@ def _open_terminal(stdin: TextIO, stdout: TextIO) -> tuple[Input, Output] | None
         # A terminal might report the position of its cursor after more text was written. Drawing at that old position
         # would scroll the first lines away.
         terminal_output.enable_cpr = False
+        if substitutes := narrow_substitutes(stdout.encoding or "utf-8"):  # prompt-toolkit would print "?"
+            write = terminal_output.write
+            terminal_output.write = lambda data: write(data.translate(substitutes))  # type: ignore[method-assign]
     return terminal_input, terminal_output

@@ -100,6 +100,8 @@ class ChatSession:
         self.watcher = ClusterWatcher(chat, self._on_new_view)
         self.on_progress: Callable[[str], None] = lambda _doing: None
         """Called with the progress of a long command."""
+        self.on_logout: Callable[[], object] = lambda: None
+        """Called when a user has logged out, so that the screen and the input history can be cleared."""
         self._progress = ""
         self.memory: Memory | None = None
         """What this computer stores about users; None if it stores nothing."""
@@ -129,6 +131,9 @@ class ChatSession:
         """The scenario of /learn that is in progress."""
         self.pending_command = ""
         """The command that is executed if the user answers yes."""
+        self.missed_direct_chat = False
+        """Whether the previous line failed to open a direct chat, so that the next text may not be meant for the open
+        conversation."""
         self.offered_readings: Sequence[Reading] = ()
         """The possible meanings of the previous line, while the prompt asks which user it names (see
         `interpreter.spaced_names`)."""
@@ -275,7 +280,7 @@ class ChatSession:
         self.remember(users=[user])
 
     def forget_user(self) -> None:
-        """Log out, and leave all conversations."""
+        """Log out, leave all conversations, and drop everything that the next user must not see."""
         self.stop_syncing()
         self.save_user(logged_out=True)
         self.chat.unfollow(self.user)
@@ -284,6 +289,15 @@ class ChatSession:
         self.unread_counts.clear()
         self.unconfirmed_text = ""
         self.user = ""
+        self.last_sent = None
+        self.own_messages = OwnMessages()
+        self.arrivals.discard_unshown()
+        self.shown_messages.clear()
+        self.notices.forget_personal()
+        if self.opens_conversations:  # a person's list is restored at the next login; a script keeps its own
+            self.ignored = ()
+        self.remember(users=sorted(self.known_names.users))  # completion offers the latest correspondent first
+        self.on_logout()
 
     def enter(self, conversation: str, limit: int) -> Scan[HistoryRow]:
         """Subscribe to a channel or direct chat, open it, and return its latest `limit` messages."""

@@ -133,6 +133,8 @@ class Joining(WithoutCluster):
         self._reference = reference
         self._discovery = ClusterDiscovery(time.monotonic())
         self._request_id = 0
+        self._was_refused = False
+        """Whether a listed server has replied that it has no coordinator, as one in `Founding` does."""
 
     def status(self, _now: float) -> dict[str, Any]:
         """While the reference does not answer, report that no server is present, as `Founding` does."""
@@ -152,12 +154,21 @@ class Joining(WithoutCluster):
                 discovery.on_list(data["list"])
         for _request_id, data in self._sockets.from_external_peers(ready):
             discovery.on_members(data)
+            self._was_refused |= data.get("code") == "no_coordinator"
         if discovery.initial_config is not None:
             self.bootstrap_record = BootstrapRecord(
                 self._name, self._replica, discovery.cluster, discovery.initial_config, rank=0
             )
         elif discovery.has_other_version:
             raise StoreError(Sentence("other_version"))
+        elif discovery.has_timed_out(now) and self._was_refused:
+            raise StoreError(
+                _(
+                    "The other servers are responding, but have no working cluster for {name} to join. To form a new "
+                    "cluster, start every server with the same --genesis N, including this one.",
+                    name=self._name,
+                )
+            )
         elif discovery.has_timed_out(now) and discovery.server_requests():  # servers are listed, but none answers
             raise StoreError(
                 _(

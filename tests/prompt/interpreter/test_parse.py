@@ -3,7 +3,8 @@
 import pytest
 
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.interpreter.parse import parse, separate
+from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.interpreter.pasted_input import separate
 
 
 @pytest.mark.parametrize(

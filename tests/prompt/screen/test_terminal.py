@@ -14,6 +14,7 @@ from prompt_toolkit.input import create_pipe_input
 
 from coreto.client.errors import UnreachableError
 from coreto.launcher.program import stop_request
+from coreto.prompt.screen.input_history import PersonalHistory, typed_history
 from coreto.prompt.screen.terminal import BURST_MESSAGES_MAX
 from coreto.prompt.session import ChatSession
 from tests.prompt.fake_screen import Person, Screen, wait_for
@@ -463,3 +464,94 @@ def test_prompt_at_rest_paints_only_when_it_is_woken(person, chat, monkeypatch):
     ana.sees("<bia> oi")
     print("from another thread")
     ana.sees("from another thread")
+
+
+def stored_texts(chat):
+    return [message.message for message in chat.directs], [message.message for message in chat.rooms["geral"]]
+
+
+def test_special_keys_neither_swallow_nor_insert_characters(ana, chat):
+    keys = [
+        "\x1b",
+        "\x1b\x1b",
+        "\x18",
+        "\x1d",
+        "\x11",
+        "\x00",
+        "\x0f",
+        "\x1b[5;5~",
+        "\x1b[1;5P",
+        "\x1b[57399u",
+        "\x1bOE",
+    ]
+    for number, key in enumerate(keys):
+        ana.types(f"{key}/message bia {number}{key}e{ENTER}")
+        ana.sees(f"bia: {number}e")
+    assert stored_texts(chat) == ([f"{number}e" for number in range(len(keys))], [])
+
+
+def test_shift_enter_and_alt_enter_begin_a_new_line(ana, chat):
+    ana.types(f"a\x1bOMb\x1b[13;2uc\x1b[27;2;13~d\x1b\re{ENTER}")
+    ana.sees("│ e")
+    assert stored_texts(chat) == ([], ["a\nb\nc\nd\ne"])
+
+
+def test_alt_keys_still_edit_words(ana):
+    ana.types("\x1bbom dia\x1bbX")
+    ana.has_typed("ana> bom Xdia")
+
+
+def test_escape_closes_the_menu(ana):
+    ana.types("/me")
+    ana.sees("send a direct message")
+    ana.types("\x1b")
+    wait_for(lambda: "send a direct message" not in ana.screen.text(), ana.screen)
+    ana.has_typed("ana> /me")
+
+
+@pytest.mark.parametrize("paste", [PASTE, "{}"], ids=["bracketed", "unmarked"])
+def test_paste_that_quotes_a_command_waits_for_an_answer(paste, ana, chat, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.screen.key_bindings.PASTE_GAP_SECONDS", 0)
+    ana.types("/message bia " + paste.format("look:\r/quit\r\twhy?") + ENTER)
+    ana.sees("Nothing has been sent yet")
+    assert stored_texts(chat) == ([], [])
+    ana.types(f"1{ENTER}")
+    ana.sees("✓")
+    assert stored_texts(chat) == (["look:\n/quit\n\twhy?"], [])
+
+
+def test_oversized_paste_can_be_shortened_and_sent(ana, chat):
+    ana.types(PASTE.format("/message bia " + "x" * 4097) + ENTER)
+    ana.sees("Nothing was sent")
+    ana.types(f"\x7f{ENTER}")
+    wait_for(lambda: stored_texts(chat) == (["x" * 4096], []), ana.screen)
+
+
+def test_logout_leaves_no_private_text_for_the_next_user(ana, tmp_path):
+    for keys, reply in [
+        ("/message bia secret", "✓"),
+        ("/mesage bia secret", "Did you"),
+        ("/search secret", "Messages found"),
+    ]:
+        ana.types(keys + ENTER)
+        ana.sees(reply)
+    ana.session.notices.add("secret was not carried out")
+    ana.types(f"{CTRL_R}secret{ENTER}{CTRL_C}cut secret\x15/users{ENTER}")
+    ana.sees("Users: ")
+    assert "secret" not in (tmp_path / "folder" / "history").read_text("utf-8")
+    ana.types(f"/logout{ENTER}")
+    assert "secret" not in ana.sees("no longer logged in")
+    ana.types("\x19x")  # Ctrl-Y
+    ana.has_typed("> x")
+    ana.types(UP * 9)
+    ana.has_typed("> /users")
+    ana.types(f"{CTRL_C}/log{ENTER}")
+    assert "secret" not in ana.sees("Nothing has happened")
+    assert not ana.session.shown_messages
+
+
+def test_old_history_file_offers_only_impersonal_commands(tmp_path):
+    lines = ["/kill s3", "oi", "/msg bia oi", "/join @bia", '/why "oi"', "/users oi", "/users\n+oi", "/why last"]
+    (tmp_path / "history").write_text("".join(f"\n# 2026-03-01 12:00:00\n+{line}\n" for line in lines), "utf-8")
+    history = PersonalHistory(typed_history(tmp_path / "history", print), lambda _line: False)
+    assert list(history.load_history_strings()) == ["/why last", "/kill s3"]

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from coreto.cli.launch.role_options import role_address
-from coreto.cli.operate.find_cluster import listed_servers, live_servers
+from coreto.cli.operate.find_cluster import listed_servers, live_servers, resolve_server_options
 from coreto.cli.printing import show
 from coreto.cli.statuses import FAILED
 from coreto.client.admin import announce_coordinator, request_election
@@ -44,6 +44,7 @@ def run_admin(options: argparse.Namespace) -> int:
     }
     context = make_context()
     try:
+        resolve_server_options(context, options)
         return actions[options.action](Admin(context, options))
     finally:
         end_context(context)

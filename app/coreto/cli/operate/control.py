@@ -15,17 +15,18 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 
 from coreto.cli.launch.role_options import cluster_folder, default_server_folders, role_address
-from coreto.cli.operate.find_cluster import follow_host, teacher_chat
+from coreto.cli.operate.find_cluster import follow_host, locate_cluster, port_of, teacher_chat, warn_of_other_cluster
 from coreto.cli.printing import CountingLine, show, show_failure
 from coreto.cli.statuses import DONE, FAILED
 from coreto.cli.windows_console import obeys_escapes
 from coreto.client.chat import NetworkChat
 from coreto.client.coordinator_search import POLL_INTERVAL, no_coordinator_error
-from coreto.client.errors import RefusedError, UnreachableError
+from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.folder import SERVER_LOCK, DataFolder, FolderLock
 from coreto.net import cancellation
+from coreto.net.own_address import LOOPBACK
 from coreto.output.control_characters import visible, write_lines
 from coreto.output.json_data import data_of
 from coreto.output.results import Done, Result
@@ -58,11 +59,38 @@ def run_exec(options: argparse.Namespace, before_output: Callable[[], None] = la
 
 def run_status(options: argparse.Namespace) -> int:
     """Print whether a cluster works; return 0 if it does, 1 if it has problems, 4 if no server answers."""
+    options.host = options.host or _host_of_other_cluster(options)
     open_session = _remote_session if options.host else _local_session
     with open_session(options) as session:
         health = check_health(session)
     show(health_table(health), health_data(health), as_json=options.json)
     return FAILED if health.problems else DONE
+
+
+def _host_of_other_cluster(options: argparse.Namespace) -> str | None:
+    """Return this machine's address if `status` should check a cluster other than the one in the data folder."""
+    if options.data:
+        return None
+    _folder, info, other_address = locate_cluster(None, options.base_port)
+    if options.base_port != ports.BASE_PORT:
+        is_own = info is not None and port_of(info["broker"]) in (None, options.base_port)
+        return None if is_own else LOOPBACK
+    if info is not None or not other_address:
+        return None
+    warn_of_other_cluster(other_address)
+    return LOOPBACK
+
+
+def _naming_other_cluster(error: ClientError, options: argparse.Namespace) -> ClientError:
+    """Extend the error of a command that needs the user's own cluster, if only another one is running."""
+    if not options.data and (address := locate_cluster(None).other_address):
+        hint = _(
+            "Another cluster is running at {address}, but this command only works with your own `coreto up`. "
+            "For that cluster, use `coreto status`, `coreto admin` or `coreto chat`.",
+            address=address,
+        )
+        return type(error)(f"{error} {hint}", error.code, error.rule)
+    return error
 
 
 def run_watch(options: argparse.Namespace) -> int:
@@ -95,6 +123,8 @@ def run_wait(options: argparse.Namespace) -> int:
         coordinator = ""
         if options.coordinator:
             coordinator = _wait_coordinator(options, max(0.0, deadline - time.monotonic()))
+    except ClientError as error:
+        raise _naming_other_cluster(error, options) from None
     finally:
         progress_line.clear()
     if options.coordinator:
@@ -131,7 +161,7 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
         info = control.info()
     except UnreachableError as error:
         if control.is_running() or not _runs_single_server(options):
-            raise
+            raise _naming_other_cluster(error, options) from None
         message = _(
             "This machine runs only a server of the cluster. Run this command on the first machine, or check the "
             "cluster from here with `coreto status --host HOST`."

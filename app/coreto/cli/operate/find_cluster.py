@@ -12,43 +12,80 @@ from __future__ import annotations
 import argparse
 import os
 from collections.abc import Sequence
-from typing import Any
+from functools import cache
+from typing import Any, NamedTuple
 
 import msgspec
 
 from coreto.cli.launch.role_options import HostOptions, cluster_folder, own_routing_id, required_key, role_address
+from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
+from coreto.client.coordinator_search import wait_established
 from coreto.client.directory import Directory, listening
-from coreto.client.reference_list import ListedServer, ask_list
+from coreto.client.reference_list import ListedServer, ask_each, ask_list
 from coreto.launcher.admin.control_client import ControlClient, find_running
 from coreto.launcher.admin.requests import Endpoints
-from coreto.launcher.config.addresses import BASE_PORT, BROKER, REFERENCE, SERVER_PORTS, is_free
+from coreto.launcher.config.addresses import BASE_PORT, BROKER, REFERENCE, SERVER_PORTS
 from coreto.launcher.data.folder import DataFolder
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback
 from coreto.net.sockets import Context, end_context, make_context
+from coreto.prompt.cluster.server_names import resolve_server
 from coreto.texts import _
 from coreto.wire.timestamps import TimestampKind
 
 ADDRESS_OPTIONS = ("broker", "reference", "proxy", "proxy_sub")
 """The options that name one role's address."""
+SERVER_OPTIONS = ("server", "coordinator")
+"""The options that name a server."""
+COORDINATOR_WAIT_SECONDS = 10.0
+
+
+class LocalCluster(NamedTuple):
+    """The result of looking for a cluster on this machine."""
+
+    folder: DataFolder
+    info: dict[str, Any] | None
+    """The addresses of the user's own cluster, if `coreto up` is running on `folder`."""
+    other_address: str
+    """If it isn't: the address of a cluster on the usual ports, or an empty string."""
+
+
+def locate_cluster(data: str | None, base_port: int = BASE_PORT) -> LocalCluster:
+    """Look for the user's own cluster first, and only then at the usual ports, which may be a neighbour's."""
+    folder = DataFolder(cluster_folder(data))
+    info = find_running(folder.control) if folder.control.exists() else None
+    usual_addresses = [f"tcp://{LOOPBACK}:{base_port + offset}" for offset in (BROKER, REFERENCE)]
+    if (info is not None and port_of(info["broker"])) or not listening(usual_addresses):
+        return LocalCluster(folder, info, "")
+    is_starting = info is None and folder.is_in_use()  # then the open ports are probably its own
+    return LocalCluster(folder, info, "" if is_starting else f"{LOOPBACK}:{base_port}")
+
+
+def port_of(address: str) -> int | None:
+    """Return the port of a TCP address, or None for another transport."""
+    return int(address.rpartition(":")[2]) if address.startswith("tcp://") else None
+
+
+def warn_of_other_cluster(address: str) -> None:
+    say(
+        _(
+            "Using the cluster at {address}. It wasn't started from your data folder, so it may be someone else's. "
+            "To choose a cluster, use --data or --host.",
+            address=address,
+        )
+    )
 
 
 def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
-    """Set the host, the ports and the key in `options`, unless the user has said where the cluster is.
-
-    Without a chosen folder, a program on the usual port of this machine comes first: it may be a student's own broker.
-    """
+    """Set the host, the ports and the key in `options`, unless the user has said where the cluster is."""
     follow_host(options)
     flags = {argument.partition("=")[0] for argument in arguments}
     is_explicit = bool(flags & {"--host", "--base-port"} or {"CORETO_HOST", "CORETO_BASE_PORT"} & os.environ.keys())
     differs_from_default = (options.host, options.base_port) != (LOOPBACK, BASE_PORT)
     if is_explicit or differs_from_default or any(getattr(options, name, None) for name in ADDRESS_OPTIONS):
         return
-    if options.data is None and not is_free(LOOPBACK, BASE_PORT):
-        return
-    folder = DataFolder(cluster_folder(options.data))
-    info = find_running(folder.control) if folder.control.exists() else None
+    folder, info, other_address = locate_cluster(options.data)
     if info is None or not info["broker"].startswith("tcp://"):
         if "--data" in flags:
             raise CommandError(
@@ -57,11 +94,13 @@ def find_cluster(options: argparse.Namespace, arguments: Sequence[str]) -> None:
                     folder=folder.path,
                 )
             )
+        if other_address:
+            warn_of_other_cluster(other_address)
         return
     # If another machine has taken over the lab, use its broker.
     broker = info.get("successor", info)["broker"]
     options.host = host_of(broker)
-    options.base_port = int(broker.rpartition(":")[2])
+    options.base_port = port_of(broker)
     if hasattr(options, "join") and options.join is None:
         options.join = required_key(folder.path, info["broker"])
 
@@ -115,6 +154,26 @@ def listed_servers(
     if not options.reference and not listening([reference]):
         return _answering_servers(context, options) or ask_list(context, reference, timestamp)
     return ask_list(context, reference, timestamp)
+
+
+def resolve_server_options(context: Context, options: argparse.Namespace) -> None:
+    """Replace `coordinator` or a synonym with that server's name, in every option that names a server."""
+
+    servers = cache(lambda: live_servers(context, options, getattr(options, "timestamp", "float")))
+
+    def coordinator() -> str:
+        return wait_established(
+            context, {server.name: server.address for server in servers()}, COORDINATOR_WAIT_SECONDS
+        )
+
+    def real_names() -> set[str]:
+        # Include the voters that are down: `coreto remove leader` may mean a dead server of that name.
+        voters = {name for status in ask_each(context, servers(), "status") for name in status.get("voters") or ()}
+        return voters | {server.name for server in servers()}
+
+    for name in SERVER_OPTIONS:
+        if word := getattr(options, name, None):
+            setattr(options, name, resolve_server(word, real_names, coordinator))
 
 
 def _answering_servers(context: Context, options: argparse.Namespace) -> list[ListedServer]:

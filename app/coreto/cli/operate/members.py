@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from coreto.cli.launch.role_options import cluster_folder, own_routing_id, role_address
-from coreto.cli.operate.find_cluster import live_servers
+from coreto.cli.operate.find_cluster import live_servers, port_of, resolve_server_options
 from coreto.cli.printing import show
 from coreto.cli.statuses import DONE
 from coreto.client.client import Client
@@ -32,6 +32,7 @@ def run_members(options: argparse.Namespace) -> int:
         context, partial(live_servers, context, options), ask_broker=partial(_ask_broker, context, options)
     )
     try:
+        resolve_server_options(context, options)
         result, data = _run_command(membership, options)
     finally:
         end_context(context)
@@ -59,7 +60,10 @@ def _with_own_cluster(options: argparse.Namespace, action: Callable[[ControlClie
     """Call `action` if `coreto up` runs the cluster on this computer."""
     if has_address(options.host):
         with suppress(UnreachableError):  # the servers may run without `coreto up`
-            action(ControlClient(DataFolder(cluster_folder(options.data)).control))
+            control = ControlClient(DataFolder(cluster_folder(options.data)).control)
+            # --base-port may name another cluster, whose servers have the same names.
+            if options.reference or port_of(control.info()["broker"]) == options.base_port:
+                action(control)
 
 
 def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:

@@ -36,6 +36,7 @@ from coreto.output.control_characters import write_lines
 from coreto.output.json_data import data_of
 from coreto.output.line_wrapping import PIPED_COLUMNS, wrap_text
 from coreto.output.results import Column, Rows
+from coreto.prompt.cluster.server_names import COORDINATOR_WORDS
 from coreto.prompt.commands.faults_and_learning import request_of
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.execute import execute
@@ -279,7 +280,7 @@ class PromptRunner:
             request = request_of(parsed.command.name, parsed.arguments)
         except (ChatError, ClientError) as error:
             return str(error)
-        unknown = sorted(_roles_in(request) - {*roles, *NON_ROLE_NAMES})
+        unknown = sorted(_roles_in(request) - {*roles, *NON_ROLE_NAMES, *COORDINATOR_WORDS})
         if unknown:
             return _(
                 "There is no {name} in this cluster: choose from {names}.", name=unknown[0], names=", ".join(roles)

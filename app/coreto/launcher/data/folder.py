@@ -12,7 +12,7 @@
     servers/erased   the id of the cluster that `coreto erase` has replaced, until all its files are deleted
     before-upgrade-7/  a backup in format 7, made before this program changed the format (see `offline.upgrade`)
     retired          the ids of the clusters that `coreto erase` has replaced
-    history          lines typed at the prompt
+    history          commands typed at the prompt, without private text
     people/          the latest user of the prompt, the users that each user ignores, and the codes of their names
     lessons/         the teacher's own lessons, and a student's progress
     cluster.key      the cluster key; created when the cluster is first opened to other machines

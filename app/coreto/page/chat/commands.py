@@ -1,23 +1,42 @@
 """The commands that are typed in the browser's chat. They are read by the prompt's parser.
 
-The browser carries out a chat command itself, with the same requests as its buttons. It sends any other to `/run`.
+The browser carries out a chat command itself, with the same requests as its buttons. If it has no version of
+its own, it sends a chat command to `/chat/command`, and any other to `/run`.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
+from coreto.output.json_data import data_of
 from coreto.output.results import Drawing, Facts, Result, Rows
 from coreto.output.tables import cell
-from coreto.page.web.access_keys import COMMANDS, AccessLevel, allows
+from coreto.page.chat.requests import ChatRequest
+from coreto.page.chat.tab_connections import TabSession
+from coreto.page.web.access_keys import ACCESS_LEVELS, AccessLevel, allows
+from coreto.prompt.cluster.coordinator_name import resolve_arguments
 from coreto.prompt.commands import COMMANDS as ALL
 from coreto.prompt.errors import ChatError
-from coreto.prompt.interpreter.command_definition import PromptCommand
+from coreto.prompt.interpreter.command_definition import GROUPS, PromptCommand
+from coreto.prompt.interpreter.command_suggestions import translations
 from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.interpreter.pasted_input import kind_of, list_items, may_continue
+from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
-BROWSER_COMMANDS = COMMANDS["chat"] | {"help", "ignore", "show", "protect"}
+BROWSER_COMMANDS = frozenset(command.name for command in ALL if command.has_browser_version)
 """The commands that the browser carries out."""
+COMMANDS_BY_LEVEL = {
+    level: frozenset(command.name for command in ALL if command.browser == level) for level in ACCESS_LEVELS
+}
+"""The commands that each access level adds."""
+
+
+class UserCommandRequest(ChatRequest):
+    """Run a chat command that has no browser version, as `user` and with the conversation `place` open."""
+
+    line: str
+    place: str = ""
 
 
 def available_commands(access_level: AccessLevel) -> list[dict[str, Any]]:
@@ -40,6 +59,7 @@ def _command_data(command: PromptCommand) -> dict[str, Any]:
         "name": command.name,
         "aliases": command.aliases,
         "group": command.group,
+        "group_titles": translations(GROUPS[command.group]),
         "arguments": arguments,
         **documentation,
     }
@@ -51,7 +71,24 @@ def parse_command(line: str, access_level: AccessLevel) -> dict[str, Any]:
     name = parsed.command.name
     if name and name not in BROWSER_COMMANDS and not allows(access_level, name):
         raise ChatError(_("You cannot use /{name} on this page.", name=name))
-    return {"command": name, "arguments": parsed.arguments}
+    return {"command": name, "arguments": parsed.arguments, "is_chat": parsed.command.browser == "chat"}
+
+
+def split_input(text: str) -> dict[str, Any]:
+    """Return how the prompt would read an input of several lines (see `pasted_input`)."""
+    return {"kind": kind_of(text), "items": list_items(text), "has_text_command": may_continue(text)}
+
+
+def run_as_user(tab: TabSession, request: UserCommandRequest) -> dict[str, Any]:
+    """The session lasts for one command, so the tab's next user inherits nothing from it."""
+    parsed = parse(request.line)
+    if parsed.command.browser != "chat" or parsed.command.has_browser_version:
+        raise ChatError(_("You cannot use /{name} on this page.", name=parsed.command.name))
+    session = ChatSession(tab.chat)
+    session.user = request.user
+    session.open_conversation = request.place
+    result = parsed.command.handler(session, **resolve_arguments(session, parsed.command, parsed.arguments))
+    return {**data_of(result), "table": table_of(result) or None}
 
 
 def table_of(result: Result) -> dict[str, Any]:

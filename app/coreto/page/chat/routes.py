@@ -76,6 +76,8 @@ class ChatRoutes(ServerPart):
         yield self._route("mark", "write", requests.MarkRequest, self._mark)
         yield self._route("channel", "write", requests.ChannelRequest, self._change_channel)
         yield self._route("moderate", "write", requests.ModerationRequest, self._moderate, "teach")
+        yield self._route("command", "write", commands.UserCommandRequest, commands.run_as_user)
+        yield Route("POST", "/chat/split", "chat", _split_input)
         yield Route("POST", "/chat/code", "chat", _new_code)
         yield Route("POST", "/chat/commands", "chat", _list_commands)
         yield Route("POST", "/chat/read", "chat", _parse_command)
@@ -202,6 +204,10 @@ async def _list_commands(call: RouteCall) -> Answer:
 async def _parse_command(call: RouteCall) -> Answer:
     request = call.body(CommandRequest)
     return _answer_or_error(request, lambda: commands.parse_command(request.line, call.access_level))
+
+
+async def _split_input(call: RouteCall) -> Answer:
+    return commands.split_input(call.body(CommandRequest).line)
 
 
 def _answer_or_error(request: ChatRequest, work: Callable[[], JsonObject]) -> JsonObject:

@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from coreto.faults.links import Heal, Inject
 from coreto.faults.roles import RoleFault
+from coreto.prompt.cluster.server_names import COORDINATOR_WORDS
 from coreto.prompt.commands import command_named
-from coreto.prompt.commands.faults_and_learning import ALL, COORDINATOR, request_of
+from coreto.prompt.commands.faults_and_learning import ALL, request_of
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.parse import is_command, parse
 from coreto.teaching.lesson import FACTS_ABOUT_SERVERS, Card, Plan
@@ -132,12 +133,12 @@ def _programs_named_in(line: str) -> set[str]:
         case Inject(faults):
             return {endpoint for fault in faults for endpoint in (fault.source, fault.target)} - {
                 "clients",
-                *COORDINATOR,
+                *COORDINATOR_WORDS,
             }
         case Heal(links):
-            return {endpoint for link in links for endpoint in link} - {"clients", *COORDINATOR}
+            return {endpoint for link in links for endpoint in link} - {"clients", *COORDINATOR_WORDS}
         case RoleFault() as fault:
-            return set() if fault.name in ALL else {part.name for part in fault.parts()} - set(COORDINATOR)
+            return set() if fault.name in ALL else {part.name for part in fault.parts()} - set(COORDINATOR_WORDS)
         case _:
             servers = [argument.name for argument in parsed.command.arguments if argument.kind == "server"]
             return {parsed.arguments[name] for name in servers if name in parsed.arguments}

@@ -13,9 +13,6 @@ from typing import Literal
 
 import msgspec
 
-from coreto.faults.links import LINK_FAULTS, Heal
-from coreto.faults.roles import ROLE_FAULTS
-
 AccessLevel = Literal["chat", "watch", "teach"]
 ACCESS_LEVELS: tuple[AccessLevel, ...] = ("chat", "watch", "teach")
 """The access levels; each one includes those before it."""
@@ -25,47 +22,6 @@ TAB_HEADER = "X-Coreto-Tab"
 CODE_CHARACTERS = 6
 CODE_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 """The characters of the short code: none that can be mistaken for another on a projector."""
-
-COMMANDS: dict[AccessLevel, frozenset[str]] = {
-    "chat": frozenset(
-        [
-            "login",
-            "logout",
-            "users",
-            "who",
-            "channel",
-            "channels",
-            "join",
-            "me",
-            "topic",
-            "rename",
-            "delete",
-            "leave",
-            "publish",
-            "message",
-            "history",
-            "search",
-            "unread",
-            "read",
-        ]
-    ),
-    "watch": frozenset(
-        ["servers", "status", "members", "clocks", "poll-clock", "election", "log", "why", "trace", "faults", "help"]
-    ),
-    "teach": frozenset(
-        [
-            *(fault.command() for fault in (*ROLE_FAULTS, *LINK_FAULTS, Heal)),
-            "set-clock",
-            "hold-election",
-            "announce",
-            "bots",
-            "promote",
-            "remove",
-            "class",
-        ]
-    ),
-}
-"""The additional prompt commands of each access level. None of them reads or writes files."""
 
 
 def _new_key() -> str:
@@ -102,4 +58,8 @@ class Keys(msgspec.Struct, frozen=True):
 
 
 def allows(access_level: AccessLevel, command: str) -> bool:
-    return any(command in COMMANDS[level] for level in ACCESS_LEVELS[: ACCESS_LEVELS.index(access_level) + 1])
+    """Whether a REPL command has declared, with `@command(browser=…)`, that this access level may run it."""
+    from coreto.prompt.commands import BY_NAME  # slow to import, and a page that replays a journal has no commands
+
+    definition = BY_NAME.get(command)
+    return definition is not None and definition.browser in ACCESS_LEVELS[: ACCESS_LEVELS.index(access_level) + 1]

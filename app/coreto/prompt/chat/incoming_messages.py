@@ -100,6 +100,11 @@ class Arrivals:
             self._to_show = []
         return messages
 
+    def discard_unshown(self) -> None:
+        """Drop the direct messages that were waiting to be shown to a user who has logged out."""
+        with self._lock:
+            self._to_show = [message for message in self._to_show if not message.direct]
+
     @property
     def has_backlog(self) -> bool:
         """Whether `take` has left some messages for its next call."""

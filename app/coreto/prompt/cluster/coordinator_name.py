@@ -2,17 +2,65 @@
 
 from __future__ import annotations
 
+import re
 import time
+from collections.abc import Mapping
+from functools import cache, partial
 
+from coreto.faults.links import KIND_FLAG
 from coreto.net import cancellation
+from coreto.prompt.cluster.server_names import resolve_server
 from coreto.prompt.cluster.state import ClusterView
 from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.command_definition import PromptCommand
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
 WAIT_SECONDS = 10.0
 """Maximum wait for an election or a handover to end, or for busy servers to confirm their coordinator."""
 PAUSE_SECONDS = 0.1
+_ROLE_SEPARATOR = re.compile(rf"({KIND_FLAG}[\s=]+\S+|<?->|[\s,|])")
+"""What stands between the names in a fault's arguments. The value of the flag is a message type, not a role."""
+
+
+def resolve_arguments(session: ChatSession, command: PromptCommand, values: Mapping[str, str]) -> dict[str, str]:
+    """Resolve every SERVER and ROLE argument, so that handlers only see real names."""
+    resolved = dict(values)
+    for argument in command.arguments:
+        value = values.get(argument.name)
+        if value and argument.kind == "server":
+            resolved[argument.name] = resolve_server(
+                value,
+                partial(_real_names, session),
+                lambda: confirmed_coordinator(session) or await_coordinator(session),
+            )
+        elif value and argument.kind in ("role", "roles"):
+            resolved[argument.name] = resolve_roles(session, value)
+    return resolved
+
+
+def resolve_roles(session: ChatSession, text: str) -> str:
+    """Resolve each name in a text such as `leader,s1 | s2`."""
+    coordinator = cache(partial(await_coordinator, session))
+    return "".join(
+        resolve_server(word, partial(_real_names, session), coordinator) for word in _ROLE_SEPARATOR.split(text)
+    )
+
+
+def _real_names(session: ChatSession) -> set[str]:
+    view = session.check_cluster()
+    return {*session.known_names.roles, *view.servers, *view.state.learners, *view.state.removed}
+
+
+def confirmed_coordinator(session: ChatSession) -> str:
+    """Return the coordinator that a check of the cluster confirms, or an empty string.
+
+    External servers report no voters, so for them return the name that one server replies. Raise `ClientError` if no
+    server answers.
+    """
+    named_coordinator = str(session.chat.election().get("coordinator") or "")
+    view = session.check_cluster()
+    return view.coordinator if view.voters else named_coordinator
 
 
 def await_coordinator(session: ChatSession) -> str:

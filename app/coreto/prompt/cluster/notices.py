@@ -29,6 +29,8 @@ class ClusterNotice(msgspec.Struct, frozen=True):
 
     time: float
     text: str
+    is_personal: bool = False
+    """Whether it is about the current user rather than the cluster. It may quote a private message."""
 
 
 class Notices:
@@ -65,14 +67,23 @@ class Notices:
         self._expected_closed = is_closed
 
     def add(self, text: str) -> None:
-        """Keep a notice, and show it to the user."""
-        self._keep(text)
+        """Show a notice to the current user, and keep it until they log out."""
+        self._announce(text, is_personal=True)
+
+    def forget_personal(self) -> None:
+        with self._lock:
+            self._history = deque((notice for notice in self._history if not notice.is_personal), KEPT_MAX)
+            kept_texts = {notice.text for notice in self._history}
+            self._unshown = deque((text for text in self._unshown if text in kept_texts), KEPT_MAX)
+
+    def _announce(self, text: str, *, is_personal: bool = False) -> None:
+        self._keep(text, is_personal=is_personal)
         with self._lock:
             self._unshown.append(text)
 
-    def _keep(self, text: str) -> None:
+    def _keep(self, text: str, *, is_personal: bool = False) -> None:
         with self._lock:
-            self._history.append(ClusterNotice(time.time(), text))
+            self._history.append(ClusterNotice(time.time(), text, is_personal))
 
     def latest(self, count: int) -> list[ClusterNotice]:
         """Return the last `count` notices, oldest first."""
@@ -126,7 +137,7 @@ class Notices:
             template = N_("{coordinator} is the coordinator now, in epoch {epoch}.")
             # External servers report no voters. Their epoch is shown as a bare number, not as `2.s3`.
             epoch = epoch_name(new_view.epoch, new_view.coordinator if new_view.voters else "")
-            self.add(_(template, coordinator=new_view.coordinator, epoch=epoch))
+            self._announce(_(template, coordinator=new_view.coordinator, epoch=epoch))
         self._compare_fitness(new_view)
         for text in _voter_notices(baseline, new_view, self._known_voters):
             self._record(text, is_shown=not is_reported)
@@ -135,13 +146,13 @@ class Notices:
         if has_new_coordinator and new_view.epoch == former_epoch and not _is_other_cluster(old_view, new_view):
             from coreto.views.why import explain_equal_epoch_numbers
 
-            self.add(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
+            self._announce(explain_equal_epoch_numbers(former_coordinator, new_view.coordinator, new_view.epoch or 0))
 
     def _compare_fitness(self, view: ClusterView) -> None:
         """Give the measured reason once, when a voter becomes unfit. Only its own reply shows that this has ended."""
         state = view.state
         for name in sorted(state.unfit.keys() - self._unfit_names):
-            self.add(f"{unfit_text(state, name)}.")
+            self._announce(f"{unfit_text(state, name)}.")
         recovered_names = {name for name, status in state.statuses.items() if name not in status.unfit}
         self._unfit_names = (self._unfit_names - recovered_names) | state.unfit.keys()
 
@@ -154,7 +165,7 @@ class Notices:
         if is_closed == self._expected_closed:
             self._expected_closed = None
         elif self._is_closed not in (None, is_closed):
-            self.add(_(SENTENCES["class_closed"]) if is_closed else _("The class is open: everybody can write."))
+            self._announce(_(SENTENCES["class_closed"]) if is_closed else _("The class is open: everybody can write."))
         self._is_closed = is_closed
 
     def _compare_links(self, old_view: ClusterView, new_view: ClusterView) -> None:
@@ -166,14 +177,14 @@ class Notices:
             # The previous check found all of these cut off too, and at least one has not been reported.
             if set(names) <= set(former_cuts.get(role, ())) and not set(names) <= reported_names:
                 self._cut_names[role] = reported_names | set(names)
-                self.add(link_warning(role, names, state.coordinator))
+                self._announce(link_warning(role, names, state.coordinator))
         # Report the repair only if a cut would show: all roles work, and the voters in question are alive.
         are_links_known = state.service == "working" and state.has_proxy and state.has_reference
         is_anybody_away = any(not names.isdisjoint(new_view.unhealthy_voters) for names in self._cut_names.values())
         would_show_cut = are_links_known and not is_anybody_away
         if self._cut_names and not cuts and would_show_cut:
             for role in self._cut_names:
-                self.add(_(_HEALED_NOTICES[role]))
+                self._announce(_(_HEALED_NOTICES[role]))
             self._cut_names.clear()
 
     def _compare_problem(self, old_view: ClusterView, new_view: ClusterView, *, is_reported: bool) -> None:
@@ -203,7 +214,7 @@ class Notices:
 
     def _record(self, text: str, *, is_shown: bool) -> None:
         if is_shown:
-            self.add(text)
+            self._announce(text)
         else:
             self._keep(text)
 

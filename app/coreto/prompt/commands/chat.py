@@ -23,7 +23,7 @@ from coreto.prompt.interpreter.command_definition import PromptCommand, argument
 from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
-from coreto.wire.limits import SEARCH_PLACES_MAX
+from coreto.wire.limits import HISTORY_ROWS_MAX, SEARCH_PLACES_MAX
 
 HISTORY_MESSAGES = 100
 """Messages shown by /history without a number."""
@@ -35,7 +35,13 @@ SEARCH_RESULTS_MAX = 50
 
 
 @command(
-    "/login USER", N_("log in with this name"), "/login ana", '/login "ana souza"', also="nick name nome apelido logar"
+    "/login USER",
+    N_("log in with this name"),
+    "/login ana",
+    '/login "ana souza"',
+    also="nick name nome apelido logar",
+    browser="chat",
+    has_browser_version=True,
 )
 def _login(session: ChatSession, user: str) -> Done | Messages:
     reply = log_in(session, user)
@@ -53,7 +59,7 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
     return Done(_("You are logged in as {user}.", user=user))
 
 
-@command("/logout", N_("log out"), "/logout", also="deslogar")
+@command("/logout", N_("log out"), "/logout", also="deslogar", browser="chat", has_browser_version=True)
 def _logout(session: ChatSession) -> Done:
     user = session.require_user()
     session.forget_user()
@@ -63,7 +69,7 @@ def _logout(session: ChatSession) -> Done:
     )
 
 
-@command("/users", N_("list all users"), "/users", also="usuarios")
+@command("/users", N_("list all users"), "/users", also="usuarios", browser="chat", has_browser_version=True)
 def _users(session: ChatSession) -> Rows:
     names = session.chat.users()
     session.remember_all(users=names)
@@ -71,7 +77,7 @@ def _users(session: ChatSession) -> Rows:
     return Rows(_("Users: {count}", count=len(names)), (column,), tuple((name,) for name in names))
 
 
-@command("/who", N_("list who is active"), "/who", also="names online quem")
+@command("/who", N_("list who is active"), "/who", also="names online quem", browser="chat", has_browser_version=True)
 def _who(session: ChatSession) -> Rows:
     is_complete = session.load_active_users()
     active = session.active_users.active()
@@ -87,7 +93,14 @@ def _who(session: ChatSession) -> Rows:
 # Channels and direct chats.
 
 
-@command("/channels", N_("list the channels"), "/channels", also="list canais listar")
+@command(
+    "/channels",
+    N_("list the channels"),
+    "/channels",
+    also="list canais listar",
+    browser="chat",
+    has_browser_version=True,
+)
 def _channels(session: ChatSession) -> Rows:
     names = session.chat.channels()
     session.remember_all(channels=names)
@@ -111,12 +124,21 @@ def _partly_counted(session: ChatSession) -> set[str]:
     N_("open a channel or a direct chat"),
     "/join geral",
     also="j query window switch open entrar abrir ir",
+    browser="chat",
+    has_browser_version=True,
 )
 def _join(session: ChatSession, place: str = "") -> Done | Messages:
     return join(session, place or _next_unread(session))
 
 
-@command("/leave [CHANNEL|@USER]", N_("leave a channel"), "/leave geral", also="part close deixar fechar")
+@command(
+    "/leave [CHANNEL|@USER]",
+    N_("leave a channel"),
+    "/leave geral",
+    also="part close deixar fechar",
+    browser="chat",
+    has_browser_version=True,
+)
 def _leave(session: ChatSession, place: str = "") -> Done:
     place = place or session.require_conversation()
     session.leave(place)
@@ -156,6 +178,8 @@ PLAIN_TEXT = PromptCommand(
     "/publish geral oi",
     "/publish estudo alguém leu o capítulo 3?",
     also="send pub publicar enviar",
+    browser="chat",
+    has_browser_version=True,
 )
 def _publish(session: ChatSession, channel: str, text: str) -> Sent:
     user = session.require_user()
@@ -170,6 +194,8 @@ def _publish(session: ChatSession, channel: str, text: str) -> Sent:
     "/message bia oi",
     '/message "ana souza" oi',
     also="msg dm pm tell whisper w mensagem direta privado",
+    browser="chat",
+    has_browser_version=True,
 )
 def _message(session: ChatSession, user: str, text: str) -> Sent:
     session.require_user()
@@ -183,7 +209,15 @@ def _message(session: ChatSession, user: str, text: str) -> Sent:
     return sent
 
 
-@command("/me TEXT", N_("say what you are doing"), "/me acena", "/me está almoçando", also="action acao eu")
+@command(
+    "/me TEXT",
+    N_("say what you are doing"),
+    "/me acena",
+    "/me está almoçando",
+    also="action acao eu",
+    browser="chat",
+    has_browser_version=True,
+)
 def _me(session: ChatSession, text: str) -> Sent:
     """Send an action (`/me waves`) to the open conversation, where it appears as `* ana waves`."""
     return _send_to_open_conversation(session, f"* {session.require_user()} {text}")
@@ -256,6 +290,9 @@ def _sent_confirmation(topic: str, seq: int | None, *, direct: bool) -> str:
     N_("show earlier messages"),
     "/history geral 20",
     also="scrollback historico",
+    browser="chat",
+    has_browser_version=True,
+    number_max=HISTORY_ROWS_MAX,
 )
 def _history(session: ChatSession, place: str = "", count: str = "") -> Done | Messages:
     place = place or session.require_conversation()
@@ -289,6 +326,8 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
     "/search oi",
     "/search ana reunião",
     also="find grep buscar procurar",
+    browser="chat",
+    has_browser_version=True,
 )
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
@@ -326,7 +365,14 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
     return Messages(scan.explain(title), newest_matches)
 
 
-@command("/unread", N_("list chats with unread messages"), "/unread", also="pendentes")
+@command(
+    "/unread",
+    N_("list chats with unread messages"),
+    "/unread",
+    also="pendentes",
+    browser="chat",
+    has_browser_version=True,
+)
 def _unread(session: ChatSession) -> Rows:
     session.load_conversations()
     unread_conversations = session.unread_counts.unread()

@@ -25,12 +25,26 @@ FETCH_SECONDS = 1.0
 fetch the announcement under the former name, which works only until the rename."""
 
 
-@command("/protect", N_("protect your name, or show its code"), "/protect", also="code proteger codigo")
+@command(
+    "/protect",
+    N_("protect your name, or show its code"),
+    "/protect",
+    also="code proteger codigo",
+    has_browser_version=True,
+)
 def _protect(session: ChatSession) -> Done:
     return protect(session)
 
 
-@command("/channel CHANNEL", N_("create a channel"), "/channel geral", "/channel estudo", also="create canal criar")
+@command(
+    "/channel CHANNEL",
+    N_("create a channel"),
+    "/channel geral",
+    "/channel estudo",
+    also="create canal criar",
+    browser="chat",
+    has_browser_version=True,
+)
 def _channel(session: ChatSession, channel: str) -> Done | Messages:
     if channel.startswith("@"):  # nobody could enter the channel: all other commands would look for a user
         raise ChatError(
@@ -56,7 +70,14 @@ def _channel(session: ChatSession, channel: str) -> Done | Messages:
     return Done(message)
 
 
-@command("/topic [TEXT]", N_("show or set the topic of the channel"), "/topic prova na sexta", also="assunto tema")
+@command(
+    "/topic [TEXT]",
+    N_("show or set the topic of the channel"),
+    "/topic prova na sexta",
+    also="assunto tema",
+    browser="chat",
+    has_browser_version=True,
+)
 def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     channel = _open_channel(session)
     if not text:
@@ -82,7 +103,15 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     )
 
 
-@command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")
+@command(
+    "/rename CHANNEL",
+    N_("rename the open channel"),
+    "/rename estudo",
+    "/rename turma-b",
+    also="renomear",
+    browser="chat",
+    has_browser_version=True,
+)
 def _rename(session: ChatSession, name: str) -> Done | Messages:
     former_name = _open_channel(session)
     user = session.require_user()
@@ -104,6 +133,8 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     "/delete turma-b",
     "/delete estudo",
     also="apagar excluir",
+    browser="chat",
+    has_browser_version=True,
 )
 def _delete(session: ChatSession, channel: str) -> Done:
     """Delete a channel. If it has messages, first ask a person at a terminal."""
@@ -143,7 +174,14 @@ def _open_channel(session: ChatSession) -> str:
     return conversation
 
 
-@command("/read [CHANNEL|@USER]", N_("mark as read"), "/read geral", also="lido lidas")
+@command(
+    "/read [CHANNEL|@USER]",
+    N_("mark as read"),
+    "/read geral",
+    also="lido lidas",
+    browser="chat",
+    has_browser_version=True,
+)
 def _read(session: ChatSession, place: str = "") -> Done:
     fetched = session.load_conversations()
     chosen = [unread for unread in session.unread_counts.unread() if place in ("", unread.place)]

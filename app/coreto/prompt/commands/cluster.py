@@ -29,9 +29,10 @@ from coreto.output.render import fits_screen
 from coreto.output.results import ALL_WORDS, Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
 from coreto.prompt.cluster.admin_results import announcement_result, election_table
-from coreto.prompt.cluster.coordinator_name import await_coordinator, no_coordinator_sentence
+from coreto.prompt.cluster.coordinator_name import confirmed_coordinator, no_coordinator_sentence, resolve_roles
 from coreto.prompt.cluster.health import Health, check_health, health_of, health_table
 from coreto.prompt.cluster.journal_notices import notices_from_journal
+from coreto.prompt.cluster.server_names import COORDINATOR_WORDS
 from coreto.prompt.cluster.tables import (
     STATUS_LABELS,
     clock_table,
@@ -52,6 +53,7 @@ from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
 from coreto.texts.user_text import excerpt
 from coreto.views.event_descriptions import describe_event
+from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.names import comparable
 
 HEARTBEAT_WAIT = 0.4
@@ -82,7 +84,7 @@ TRACE_DEFAULT = 20
 FIRST_STEPS_SHOWN, LAST_STEPS_SHOWN = 8, 16
 """Maximum steps shown from the beginning and from the end of an explanation."""
 PORTUGUESE = {
-    "coordenador": "coordinator",
+    **dict.fromkeys(COORDINATOR_WORDS, "coordinator"),
     "fora": "down",
     "ordem": "order",
     "relogio": "clock",
@@ -98,14 +100,14 @@ MESSAGE = "message"
 # Servers.
 
 
-@command("/servers", N_("list the servers and their state"), "/servers", also="servidores")
+@command("/servers", N_("list the servers and their state"), "/servers", also="servidores", browser="watch")
 def _servers(session: ChatSession) -> Rows:
     view = session.check_cluster()
     reports = session.chat.survey() if view.voters else []  # servers that others wrote have no such status
     return servers_table(session.chat.servers(), reports, view)
 
 
-@command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar")
+@command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar compare")
 def _top(session: ChatSession) -> Rows:
     first_survey = session.chat.survey()
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
@@ -121,7 +123,13 @@ def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
     return msgspec.structs.replace(table, title=session.check_cluster().problem or table.title, footer="")
 
 
-@command("/status [SERVER]", N_("check the cluster, or one server"), "/status s1", also="estado situacao")
+@command(
+    "/status [SERVER]",
+    N_("check the cluster, or one server"),
+    "/status s1",
+    also="estado situacao check verificar",
+    browser="watch",
+)
 def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     if not server:
         health = _health_now(session)
@@ -174,7 +182,7 @@ def _report_of(session: ChatSession, name_or_rank: str) -> SurveyedServer:
     return match
 
 
-@command("/members", N_("list voters and learners"), "/members", also="membros votantes")
+@command("/members", N_("list voters and learners"), "/members", also="membros votantes", browser="watch")
 def _members(session: ChatSession) -> Rows:
     members = session.chat.members()
     # The coordinator forgets a learner that is silent, but /status and the page still show it.
@@ -188,6 +196,7 @@ def _members(session: ChatSession) -> Rows:
     "/promote s4",
     "/promote s4 now",
     also="promover",
+    browser="teach",
 )
 def _promote(session: ChatSession, server: str, now: str = "") -> Done:
     """Promote a learner. If the voters would be on several machines, first explain the risk and ask."""
@@ -213,17 +222,26 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
         )
 
 
-@command("/remove SERVER", N_("turn a voter into a learner"), "/remove s4", "/remove 4", also="remover")
+@command(
+    "/remove SERVER", N_("turn a voter into a learner"), "/remove s4", "/remove 4", also="remover", browser="teach"
+)
 def _remove(session: ChatSession, server: str) -> Done:
     if session.control is not None:
         # A server that was stopped when it lost its vote cannot be removed again.
         session.control.refuse_resting(server)
-    name, members = session.chat.remove(_named(session, server))
+    name, members = session.chat.remove(server)
     _advise_spare_key(session, members)
     return removal_result(name, members)
 
 
-@command("/clocks [all|tudo]", N_("compare the clocks of the servers"), "/clocks", "/clocks all", also="relogios")
+@command(
+    "/clocks [all|tudo]",
+    N_("compare the clocks of the servers"),
+    "/clocks",
+    "/clocks all",
+    also="relogios",
+    browser="watch",
+)
 def _clocks(session: ChatSession, detail: str = "") -> Rows:
     footer = "" if session.control is None else _left_out_clocks_footer(session.control)
     clocks = session.chat.clocks()
@@ -243,9 +261,10 @@ def _clocks(session: ChatSession, detail: str = "") -> Rows:
     N_("read the clock of one server or of all"),
     "/poll-clock s1",
     also="consultar-relogio",
+    browser="watch",
 )
 def _poll_clock(session: ChatSession, server: str = "") -> Rows:
-    return _explain_if_empty(clock_table(session.chat.clocks(_named(session, server))), session)
+    return _explain_if_empty(clock_table(session.chat.clocks(server)), session)
 
 
 def _left_out_clocks_footer(journal: JournalClient) -> str:
@@ -261,6 +280,7 @@ def _left_out_clocks_footer(journal: JournalClient) -> str:
     "/set-clock s1 12:00:00",
     "/set-clock s1 now",
     also="relogio acertar-relogio",
+    browser="teach",
 )
 def _set_clock(session: ChatSession, server: str, time: str) -> Done:
     try:
@@ -274,7 +294,7 @@ def _set_clock(session: ChatSession, server: str, time: str) -> Done:
             )
             raise UsageError(message) from None
         raise UsageError(f"{error}.") from None
-    return clock_was_set(*session.chat.set_clock(_named(session, server), moment))
+    return clock_was_set(*session.chat.set_clock(server, moment))
 
 
 @command(
@@ -282,9 +302,10 @@ def _set_clock(session: ChatSession, server: str, time: str) -> Done:
     N_("show which server is the coordinator"),
     "/election",
     also="coordinator leader eleicao coordenador",
+    browser="watch",
 )
 def _election(session: ChatSession) -> Done:
-    coordinator = _confirmed_coordinator(session)
+    coordinator = confirmed_coordinator(session)
     view = session.cluster
     if coordinator:
         answer = _("The coordinator is {coordinator}.", coordinator=coordinator)
@@ -300,10 +321,11 @@ def _election(session: ChatSession) -> Done:
     N_("ask one server or all to hold an election"),
     "/hold-election s1",
     also="convocar-eleicao",
+    browser="teach",
 )
 def _hold_election(session: ChatSession, server: str = "") -> Rows:
     refuse_if_replaced(session.need_control())
-    outcome = session.chat.hold_election(_named(session, server))
+    outcome = session.chat.hold_election(server)
     table = election_table(outcome)
     if outcome.after is None:
         raise ChatError(table.footer)
@@ -321,24 +343,6 @@ def _how_to_see_an_election(session: ChatSession) -> str:
     return _("Without it, the other voters might elect nobody. See /status.")
 
 
-def _named(session: ChatSession, server: str) -> str:
-    """Return the server that an argument names; the word `coordinator` stands for that server."""
-    if server not in ("coordinator", "coordenador") or server in session.known_names.roles:
-        return server
-    return _confirmed_coordinator(session) or await_coordinator(session)
-
-
-def _confirmed_coordinator(session: ChatSession) -> str:
-    """Return the coordinator that a check of the cluster confirms, or an empty string.
-
-    External servers report no voters, so for them return the name that one server replies. Raise `ClientError` if no
-    server answers.
-    """
-    named_coordinator = str(session.chat.election().get("coordinator") or "")
-    view = session.check_cluster()
-    return view.coordinator if view.voters else named_coordinator
-
-
 def refuse_if_replaced(control: ControlClient) -> None:
     """Raise `ChatError` if another machine has become the lab's first one. This prompt is then a student's."""
     if successor := control.info().get("successor"):
@@ -352,20 +356,28 @@ def refuse_if_replaced(control: ControlClient) -> None:
     "/announce s1",
     "/announce 2",
     also="anunciar",
+    browser="teach",
 )
 def _announce(session: ChatSession, server: str) -> Done:
     control = session.need_control()
     refuse_if_replaced(control)
     if any(role.name == "proxy" and role.state != "running" for role in control.in_force().roles):
         raise ChatError(_("The proxy is not running, so nothing was announced: type /restart proxy."))
-    name, has_subscribers = session.chat.announce(_named(session, server), control.publisher_address())
+    name, has_subscribers = session.chat.announce(server, control.publisher_address())
     return announcement_result(name, has_subscribers=has_subscribers)
 
 
 # What happened.
 
 
-@command("/log [NUMBER]", N_("list what happened in the cluster"), "/log 20", also="events notices eventos")
+@command(
+    "/log [NUMBER]",
+    N_("list what happened in the cluster"),
+    "/log 20",
+    also="events notices eventos",
+    browser="watch",
+    number_max=HISTORY_ROWS_MAX,
+)
 def _log(session: ChatSession, count: str = "") -> Done | Rows:
     if session.is_one_command and session.journal is not None:
         notices = notices_from_journal(session.journal, int(count or LOG_DEFAULT))
@@ -383,7 +395,8 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
     N_("explain an election, a crash, a message or a clock"),
     "/why coordinator",
     "/why last",
-    also="porque por-que",
+    also="porque por-que explain explicar",
+    browser="watch",
 )
 def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     """Return all steps. A person sees only the main ones, unless the last word asks for all."""
@@ -423,7 +436,7 @@ def _explanation(session: ChatSession, topic: str) -> tuple[Rows, list[tuple[Eve
     is_about_clock = topic == "clock" and not rest
     is_about_role = topic == "down" and bool(rest)
     if is_about_clock or is_about_role:
-        title, chain = explain_role(session, rest) if rest else why_clock(journal.events())
+        title, chain = explain_role(session, resolve_roles(session, rest)) if rest else why_clock(journal.events())
         main_steps = history_briefly(chain, journal.events()) if rest else clock_briefly(chain)
         return _event_table(title, ((event, describe_event(event)) for event in chain)), main_steps
     if topic == "order" and (index := whole_number(rest, INDEX_MAX)):
@@ -503,7 +516,14 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
     return [*steps[:FIRST_STEPS_SHOWN], (first_hidden_event, gap_text), *steps[-LAST_STEPS_SHOWN:]]
 
 
-@command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
+@command(
+    "/trace [NUMBER] [messages]",
+    N_("show the last events"),
+    "/trace 20 messages",
+    also="rastro",
+    browser="watch",
+    number_max=HISTORY_ROWS_MAX,
+)
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     from coreto.views.picture.event_selection import heartbeat_positions
 

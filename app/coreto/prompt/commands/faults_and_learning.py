@@ -10,7 +10,6 @@ here hold scenarios, and the argument `lesson` may name any step of the path.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping
 from typing import TypeVar
 
@@ -23,7 +22,6 @@ from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Pause, Re
 from coreto.launcher.admin.requests import ShowPage
 from coreto.output.results import ALL_WORDS, Column, Done, Rows
 from coreto.prompt.cluster.blank_disk import ask_before_blanking, is_disk_needed
-from coreto.prompt.cluster.coordinator_name import await_coordinator
 from coreto.prompt.commands.prompt import tour
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, command, register
@@ -35,8 +33,6 @@ RequestT = TypeVar("RequestT", bound=ControlRequest)
 FIRST_STEPS = ("first-steps", "tour", "0")
 """The arguments of /learn that show the table of /tour. Earlier releases used the last two."""
 ALL = ("all", "todos")
-COORDINATOR = ("coordinator", "coordenador")
-_COORDINATOR = re.compile(rf"(?<![\w-])({'|'.join(COORDINATOR)})(?![\w-])")
 _REQUEST_PARSERS: dict[str, Callable[..., ControlRequest]] = {}
 """For each command that is a fault: the function from its arguments to its request."""
 
@@ -109,7 +105,7 @@ def _learning_path_table() -> Rows:
     return Rows(title, columns, tuple(rows), footer, brief=Rows(title, (columns[1], columns[3]), brief_rows, hint))
 
 
-@command("/faults", N_("list the active faults"), "/faults", also="falhas")
+@command("/faults", N_("list the active faults"), "/faults", also="falhas", browser="watch")
 def _faults(session: ChatSession) -> Rows:
     rows = describe_active_faults(session.need_journal().in_force())
     columns = Column("where", _("where")), Column("what", _("problem"))
@@ -132,7 +128,11 @@ def _register_fault(
     name = fault.command()
     aliases = tuple(fault.aliases.split())
     _REQUEST_PARSERS[name] = parse_request
-    register(PromptCommand(name, fault.help, fault.example, handler, arguments, aliases, "lab", fault.second_example))
+    register(
+        PromptCommand(
+            name, fault.help, fault.example, handler, arguments, aliases, "lab", fault.second_example, browser="teach"
+        )
+    )
 
 
 @command(
@@ -157,10 +157,8 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if options == BLANK_FLAG and (role in ALL or "," in role):
             raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
         # A role that is really named `all` takes precedence. `names` joins several roles with commas.
-        if role in ALL and role not in session.known_names.roles:
-            names = _resolve_all(session, fault)
-        else:
-            names = _resolve_coordinator(session, role)
+        is_all = role in ALL and role not in session.known_names.roles
+        names = _resolve_all(session, fault) if is_all else role
         if options == BLANK_FLAG and fault is Restart:
             return _blank_disk(session, names)
         is_needless = fault is Resume and _are_running(session, names)
@@ -214,7 +212,7 @@ def _blank_disk(session: ChatSession, name: str) -> Done:
 
 def _register_link_fault(fault: type[AnyLinkFault]) -> None:
     def inject(session: ChatSession, roles: str) -> Rows:
-        _send_request(session, lambda: Inject(fault.read(_resolve_coordinator(session, roles))))
+        _send_request(session, lambda: Inject(fault.read(roles)))
         return _faults(session)
 
     _register_fault(
@@ -226,7 +224,7 @@ def _register_link_fault(fault: type[AnyLinkFault]) -> None:
 
 
 def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
-    _send_request(session, lambda: Heal.read(_resolve_coordinator(session, roles)))
+    _send_request(session, lambda: Heal.read(roles))
     if roles:
         return _faults(session)
     role_states = session.need_control().in_force().roles
@@ -242,16 +240,6 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
     if faulty_names := [role.name for role in role_states if role.faults]:
         reply += " " + _("Other faults are still active on {names}: type /faults.", names=", ".join(faulty_names))
     return Done(reply)
-
-
-def _resolve_coordinator(session: ChatSession, text: str) -> str:
-    """Replace the word `coordinator` with the name of that server."""
-    match = _COORDINATOR.search(text)
-    if match is None or match[0] in session.known_names.roles:
-        return text
-    session.need_control()
-    coordinator = await_coordinator(session)
-    return _COORDINATOR.sub(lambda _match: coordinator, text)
 
 
 def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:

@@ -26,9 +26,10 @@ from coreto.prompt.interpreter.command_definition import (
     command_named,
     placeholder,
 )
-from coreto.prompt.interpreter.name_suggestions import nearest_command
+from coreto.prompt.interpreter.command_suggestions import suggested_commands, translations
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
+from coreto.wire.names import comparable
 
 TOUR = (
     ("oi", N_("✓ means that a majority has stored your message")),
@@ -53,6 +54,7 @@ INPUT_KEYS = (
     ("Tab", N_("complete a command or a name")),
     ("↑ ↓", N_("earlier lines")),
     ("→", N_("accept the suggestion in grey")),
+    ("Esc", N_("close the menu")),
     ("Ctrl-R", N_("search earlier lines")),
     ("Alt-Enter", N_("begin a new line in the message")),
     ("Ctrl-C", N_("clear the line; if it is already empty, stop waiting for the servers")),
@@ -94,6 +96,7 @@ def tour(_session: ChatSession) -> Rows:
     N_("hide somebody's messages, or show them again"),
     "/ignore bia",
     also="mute block ignorar",
+    has_browser_version=True,
 )
 def _ignore(session: ChatSession, user: str = "") -> Done:
     if not user:
@@ -108,7 +111,12 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
     session.ignored = (*session.ignored, user)
     session.unread_counts.forget(f"@{user}")
     session.save_user()
-    return Done(_("Messages from {user} are now hidden. To show them again, type /ignore {user}.", user=user))
+    reply = _("Messages from {user} are now hidden. To show them again, type /ignore {user}.", user=user)
+    if session.control is not None:  # a teacher who types /mute probably wants to silence the student
+        reply += " " + _(
+            "Everyone else still sees them. To stop {user} from writing, type /class mute {user}.", user=user
+        )
+    return Done(reply)
 
 
 @command(
@@ -116,6 +124,7 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
     N_("show or hide details of messages"),
     "/show lamport on",
     also="set time mostrar",
+    has_browser_version=True,
 )
 def _show(session: ChatSession, what: str = "", state: str = "on") -> Done | Facts:
     if not what:
@@ -128,13 +137,27 @@ def _show(session: ChatSession, what: str = "", state: str = "on") -> Done | Fac
     return Done(_("No longer shown: {what}.", what=label))
 
 
-@command("/help [COMMAND]", N_("explain all commands, or one"), "/help publish", also="? man commands ajuda comandos")
+@command(
+    "/help [COMMAND]",
+    N_("explain all commands, or one"),
+    "/help publish",
+    also="? man commands ajuda comandos",
+    browser="watch",
+    has_browser_version=True,
+)
 def _help(_session: ChatSession, command: str = "") -> Rows | Facts:
     if not command:
         return _overview()
     if command == KEYS:
         return Rows(_("Keys"), (Column("key", _("key")), Column("help", _("what it does"))), _translated(INPUT_KEYS))
-    return _group_help(command) if command in GROUPS else _command_help(command.removeprefix("/"))
+    if command in GROUPS:
+        return _group_help(command)
+    for group, title in GROUPS.items():
+        if comparable(command) in translations(title):
+            # `faults` is also a command, whose details scripts read from the JSON.
+            facts = _command_help(command).facts if command_named(command) else ()
+            return msgspec.structs.replace(_group_help(group), facts={fact.key: fact.value for fact in facts})
+    return _command_help(command.removeprefix("/"))
 
 
 def _translated(rows: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
@@ -179,14 +202,17 @@ def _group_help(group: str) -> Rows:
 def _command_help(name: str) -> Facts:
     definition = command_named(name)
     if definition is None:
-        similar_name = nearest_command(name, BY_NAME)
-        if similar_name:
+        if similar_names := [similar.name for similar in suggested_commands(name)]:
             raise UsageError(
-                _("There is no command /{name}. Did you mean /{near}?", name=name, near=BY_NAME[similar_name].name)
+                _("There is no command /{name}. Did you mean /{near}?", name=name, near=", /".join(similar_names))
             )
         raise UsageError(_("There is no command /{name}: type /help for the list.", name=name))
     facts = [
-        Fact(argument.name, placeholder(argument), list(argument.choices) or _(MEANINGS[argument.kind]))
+        Fact(
+            argument.name,
+            placeholder(argument),
+            list(argument.choices) or _(MEANINGS[argument.kind], limit=argument.number_max),
+        )
         for argument in definition.arguments
         if argument.kind != "phrase"  # the usage already shows what to type
     ]

@@ -56,6 +56,7 @@ PORTUGUESE = {
     "/class close",
     "/class mute bia",
     also="aula turma moderate moderar",
+    browser="teach",
 )
 def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
     first_word, _space, rest = decision.partition(" ")
@@ -122,7 +123,14 @@ def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Fact
     return invite(session.need_control(), what, address)
 
 
-@command("/bots [COUNT]", N_("keep this many bots chatting; 0 stops them"), "/bots 2", "/bots 0", also="robos")
+@command(
+    "/bots [COUNT]",
+    N_("keep this many bots chatting; 0 stops them"),
+    "/bots 2",
+    "/bots 0",
+    also="robos",
+    browser="teach",
+)
 def _bots(session: ChatSession, count: str = "") -> Done:
     control = session.need_control()
     # `Bots()` without a count changes nothing, and only asks which bots run.

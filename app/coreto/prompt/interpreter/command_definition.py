@@ -66,9 +66,9 @@ MEANINGS: dict[Kind, str] = {
     "user": N_('a person, in "double quotes" if the name has spaces'),
     "channel": N_("a channel (to see all, type /channels)"),
     "place": N_("a channel, or a person with @ in front"),
-    "server": N_("a server (to see all, type /servers)"),
+    "server": N_("a server, or `coordinator` (to see all, type /servers)"),
     "role": N_("a server, `coordinator`, `reference`, `broker` or `proxy`; several with commas, or `all`"),
-    "number": N_("a number from 1 to 500"),
+    "number": N_("a number from 1 to {limit}"),
     "count": N_("how many, from 0 up"),
     "file": N_("a new file"),
     "address": N_("one of the addresses of this machine"),
@@ -96,6 +96,11 @@ GROUPS = {
 GROUP_OF_MODULE = {"faults_and_learning": "lab", "chat_extras": "more", "teacher": "teach"}
 """The groups whose name in `/help GROUP` is not that of their file."""
 
+BrowserAccess = Literal["chat", "watch", "teach"]
+"""The access levels of the web interface: students' phones, read-only screens, and the teacher."""
+NUMBER_MAX = 999_999_999
+"""Largest `NUMBER`, unless the command sets its own limit."""
+
 Handler = Callable[..., Result]
 """Called with the session, and with the typed arguments as keyword arguments."""
 AnyHandler = TypeVar("AnyHandler", bound=Handler)
@@ -117,6 +122,7 @@ class Argument(msgspec.Struct, frozen=True):
     rest: bool = False
     choices: tuple[str, ...] = ()
     """The allowed values. If there are none, any value is allowed."""
+    number_max: int = NUMBER_MAX
 
 
 class PromptCommand(msgspec.Struct, frozen=True):
@@ -132,6 +138,16 @@ class PromptCommand(msgspec.Struct, frozen=True):
     group: str = "chat"
     second_example: str = ""
     """A second example, for a command without optional arguments."""
+    browser: BrowserAccess | None = None
+    """The lowest access level that may run the handler from a browser; None if no browser may. The handler runs on the
+    teacher's machine, so never allow one that reads or writes files."""
+    has_browser_version: bool = False
+    """Whether `chat/commands.js` has its own version for every access level, regardless of `browser`."""
+
+    @property
+    def takes_text(self) -> bool:
+        """Whether the last argument is free text, which may span several lines."""
+        return bool(self.arguments) and self.arguments[-1].kind == "text"
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -188,21 +204,43 @@ BY_NAME: dict[str, PromptCommand] = {}
 
 
 def command(
-    usage: str, help_text: str, example: str, second_example: str = "", *, also: str = ""
+    usage: str,
+    help_text: str,
+    example: str,
+    second_example: str = "",
+    *,
+    also: str = "",
+    browser: BrowserAccess | None = None,
+    has_browser_version: bool = False,
+    number_max: int = NUMBER_MAX,
 ) -> Callable[[AnyHandler], AnyHandler]:
     """Register the decorated function as a command with this usage; `also` lists its other names, separated by
-    spaces."""
+    spaces. For the browser options, see `PromptCommand`."""
 
     def add(handler: AnyHandler) -> AnyHandler:
         name, _space, argument_usage = usage[1:].partition(" ")
         code = handler.__code__
         parameters = code.co_varnames[1 : code.co_argcount]  # all but the session
-        arguments = arguments_of(argument_usage, parameters)
+        arguments = tuple(
+            msgspec.structs.replace(argument, number_max=number_max)
+            for argument in arguments_of(argument_usage, parameters)
+        )
         # A command's group in /help is the name of the file that defines it, unless `GROUP_OF_MODULE` has another.
         module = handler.__module__.rpartition(".")[2]
         group = GROUP_OF_MODULE.get(module, module)
         register(
-            PromptCommand(name, help_text, example, handler, arguments, tuple(also.split()), group, second_example)
+            PromptCommand(
+                name,
+                help_text,
+                example,
+                handler,
+                arguments,
+                tuple(also.split()),
+                group,
+                second_example,
+                browser,
+                has_browser_version,
+            )
         )
         return handler
 

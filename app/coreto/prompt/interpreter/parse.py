@@ -17,17 +17,17 @@ import msgspec
 from coreto.prompt.commands import BY_NAME, PLAIN_TEXT, command_named
 from coreto.prompt.errors import ChatError, UsageError, refused
 from coreto.prompt.interpreter.command_definition import QUOTES, Argument, PromptCommand, whole_number
-from coreto.prompt.interpreter.name_suggestions import nearest_command
+from coreto.prompt.interpreter.command_suggestions import suggested_commands
 from coreto.texts import _
 from coreto.texts.user_text import HIDDEN, bare, excerpt, join_surrogates, with_hyphens
-from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.names import clean_channel, clean_name, clean_text, printable
 from coreto.wire.refusal import RefusalError
 
 _WORD = re.compile(r'(@?)["“”„]([^"“”„]*)["“”](?=\s|$)|(\S+)')
 """A word, or a name with spaces in double quotes of any shape; @ may come before the quotes. The groups are
 the @, the quoted name, and the plain word."""
-
+_ESCAPED_SLASH = re.compile(r"//(?![\s/]).*")
+"""A single line such as `//quit`. Code, such as `// comment` or anything with several lines, keeps both slashes."""
 
 _CLEAR_COMMANDS = ("clear", "cls", "limpar", "limpa")
 """Words that are no commands here; their error says how to clear the screen."""
@@ -59,22 +59,16 @@ class Parsed(msgspec.Struct, frozen=True):
 
 
 def is_command(line: str) -> bool:
-    """Whether a line is a command. Lines such as `//` and `/home/ana` are messages."""
+    """Whether a line is a command. Lines such as `//`, `/* comment */` and `/home/ana` are messages."""
     words = bare(line).split(maxsplit=1)
     if not words:
         return False
-    return words[0].startswith("/") and "/" not in words[0][1:]
-
-
-def separate(text: str) -> list[str]:
-    """Split pasted input into lines if several of them are commands. Otherwise return the input as a single item."""
-    first_line, *other_lines = text.strip().splitlines() or [""]
-    return [first_line, *other_lines] if is_command(first_line) and any(map(is_command, other_lines)) else [text]
+    return words[0].startswith("/") and "/" not in words[0][1:] and not words[0].startswith("/*")
 
 
 def lane_of(line: str) -> Lane:
     """Return the queue that executes a line (see the module `execution_lanes`)."""
-    command = _command_of(line)
+    command = command_of(line)
     if command is None:
         return "here"
     return _QUEUES.get(command.name) or _QUEUES_OF_GROUPS.get(command.group, "here")
@@ -82,17 +76,18 @@ def lane_of(line: str) -> Lane:
 
 def is_urgent(line: str) -> bool:
     """Whether a line may overtake any line that is stuck (see the module `execution_lanes`)."""
-    command = _command_of(line)
+    command = command_of(line)
     return command is not None and command.name in _URGENT_COMMANDS
 
 
 def passes_faults(line: str) -> bool:
     """Whether a line may overtake a fault that waits for its confirmation (see the module `execution_lanes`)."""
-    command = _command_of(line)
+    command = command_of(line)
     return command is not None and command.name in (*_URGENT_COMMANDS, "status", "faults")
 
 
-def _command_of(line: str) -> PromptCommand | None:
+def command_of(line: str) -> PromptCommand | None:
+    """Return a line's command: `PLAIN_TEXT` for a message, and None if the name is unknown."""
     if not is_command(line):
         return PLAIN_TEXT
     first_word = bare(line).split(maxsplit=1)[0]
@@ -103,17 +98,27 @@ def parse(line: str) -> Parsed:
     """Raise `ChatError` if the command is unknown, or its arguments do not fit. `//text` is the message `/text`."""
     # A Windows console splits some emoji in two. `bare` strips spaces and invisible characters from both ends.
     line = join_surrogates(line)
-    line = bare(line) if is_command(line) else line.strip()
     if not is_command(line):
-        text = line[1:] if line.startswith("//") else line
+        text = _trimmed(line)
+        text = text[1:] if _ESCAPED_SLASH.fullmatch(text) else text
         return Parsed(PLAIN_TEXT, {"text": _cleaned(PLAIN_TEXT.arguments[0], text)})
-    name, _space, rest = _split(line[1:])
+    name, gap, rest = _split(bare(line)[1:])
     command = command_named(name)
     if command is None:
         raise _unknown_command_error(printable(name))
     if command.name == "quit" and name.lower() != "quit" and rest:  # `/exit geral` means `/leave geral`
         command = BY_NAME["leave"]
-    return Parsed(command, _history_arguments(rest) if command.name == "history" else arguments_in(command, rest))
+    if command.name == "history":
+        return Parsed(command, _history_arguments(rest))
+    return Parsed(command, arguments_in(command, gap + rest))
+
+
+def _trimmed(text: str) -> str:
+    """Strip the white space around a text. One of several lines keeps its first line's indentation."""
+    if "\n" not in text.strip():
+        return text.strip()
+    indentation = text.removesuffix(text.lstrip()).rpartition("\n")[2]
+    return indentation + text.strip()
 
 
 def _history_arguments(rest: str) -> dict[str, str]:
@@ -144,11 +149,17 @@ def arguments_in(command: PromptCommand, rest: str, *, skipped: int = 0) -> dict
     """Parse what follows the name of a command and its first `skipped` arguments. Return the values by parameter name,
     or raise `ChatError`."""
     arguments = {}
+    typed = rest
+    rest = rest.lstrip()
     for argument, next_argument in zip_longest(command.arguments[skipped:], command.arguments[skipped + 1 :]):
         if next_argument is not None and _is_left_out(argument, next_argument, rest):
             continue
         # `argument.rest`: this argument takes all that is left, including spaces.
-        if argument.rest or (next_argument is None and _is_whole_name(argument, rest)):
+        if argument.kind == "text" and argument.rest:
+            # One character separates the text from the word before it; any further white space is indentation.
+            gap_start = len(typed.removesuffix(rest).rstrip())
+            value, rest = _trimmed(re.sub(r"^\s", "", typed[gap_start:])), ""
+        elif argument.rest or (next_argument is None and _is_whole_name(argument, rest)):
             value, rest = rest, ""
         else:
             value, rest = _take_word(rest)
@@ -217,7 +228,7 @@ def _cleaned(argument: Argument, value: str) -> str:
             case "place":
                 return f"@{clean_name(value[1:])}" if value.startswith("@") else clean_channel(value)
             case "number":
-                return _checked_number(value)
+                return _checked_number(value, argument.number_max)
             case "choice":
                 return _checked_choice(argument, value)
             case "roles" | "amount" | "options":
@@ -228,14 +239,14 @@ def _cleaned(argument: Argument, value: str) -> str:
         raise refused(refusal) from None
 
 
-def _checked_number(value: str) -> str:
-    number = whole_number(value, HISTORY_ROWS_MAX)
+def _checked_number(value: str, largest: int) -> str:
+    number = whole_number(value, largest)
     if not number:
         raise UsageError(
             _(
                 "Type a number from 1 to {limit}, not '{value}'.",
                 value=shorten(value, QUOTED_INPUT_MAX, placeholder="…"),
-                limit=HISTORY_ROWS_MAX,
+                limit=largest,
             )
         )
     return str(number)
@@ -252,14 +263,13 @@ def _checked_choice(argument: Argument, value: str) -> str:
 def _unknown_command_error(name: str) -> ChatError:
     if name.lower() in _CLEAR_COMMANDS:
         return UsageError(_("There is no command /{name}: to clear the screen, press Ctrl-L.", name=name))
-    similar_command = BY_NAME.get(nearest_command(name, BY_NAME))
-    if similar_command is not None:
+    if similar_commands := suggested_commands(name):
         return UsageError(
             _(
                 "There is no command /{name}. Did you mean /{near}? For example: {example}",
                 name=name,
-                near=similar_command.name,
-                example=similar_command.example,
+                near=", /".join(command.name for command in similar_commands),
+                example=similar_commands[0].example,
             )
         )
     return UsageError(

@@ -56,7 +56,7 @@ class UnquotedName(NamedTuple):
         readings = []
         for word in islice(re.finditer(r"\S+", self.text), NAME_CHARACTERS):
             beginning = self.text[: word.end()]
-            rest = self.text[word.end() :].lstrip()
+            rest = self.text[word.end() :]
             for typed_name in dict.fromkeys([beginning, beginning.rstrip(_PUNCTUATION + HIDDEN)]):
                 for user in users_by_key.get(_key(typed_name), ()):
                     readings.append(Reading(self.command, user, rest, is_exact=user == typed_name))

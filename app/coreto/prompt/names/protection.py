@@ -49,7 +49,8 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
     if answer != dialogue.command_to_confirm:
         dialogue.command_to_confirm = ""
     # The banner has offered to protect the name. An empty line means yes. A line that is no answer skips the offer.
-    if is_offering and comparable(answer) in ("", *YES, *NO):
+    is_protect_command = answer.startswith("/") and command_named(answer[1:]) is BY_NAME["protect"]
+    if is_offering and (is_protect_command or comparable(answer) in ("", *YES, *NO)):
         return _answer_offer(session, is_accepted=comparable(answer) not in NO, postponed_command=postponed_command)
     if is_offering:
         session.notices.add(_unprotected_notice())

@@ -1,43 +1,36 @@
-"""The key bindings of the prompt: completion, history, Ctrl-C."""
+"""The key bindings of the prompt: completion, Ctrl-C, Esc and pasted line breaks."""
 
 from __future__ import annotations
 
+import re
+import time
 from collections.abc import Callable, Iterable
-from contextlib import suppress
-from pathlib import Path
+from itertools import islice
 
-from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
-from prompt_toolkit.buffer import Buffer
+from prompt_toolkit.application import get_app
 from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
-from prompt_toolkit.filters import is_searching
-from prompt_toolkit.history import FileHistory, History, InMemoryHistory
-from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
+from prompt_toolkit.filters import Condition, is_searching
+from prompt_toolkit.key_binding import KeyBindings, KeyPress, KeyPressEvent
+from prompt_toolkit.key_binding.bindings.named_commands import get_by_name
+from prompt_toolkit.keys import Keys
 from prompt_toolkit.search import stop_search
 
 from coreto.prompt.interpreter.completion import suggest
+from coreto.prompt.interpreter.pasted_input import may_continue
 from coreto.prompt.session import ChatSession
-from coreto.store.files import OWNER_ONLY_FILE, make_folder
-from coreto.texts import _
-from coreto.texts.user_text import join_surrogates
-from coreto.wire.limits import TEXT_BYTES
 
-HISTORY_SEARCHED_MAX = 500
-"""Number of earlier lines that are searched for a suggestion."""
-STORED_CHARACTERS_MAX = TEXT_BYTES + 100
-"""Maximum length of a line in the history file: the longest message, with a command and a name before it."""
-
-
-class EarlierCommands(AutoSuggest):
-    """Suggests the rest of the latest command that begins with the typed text."""
-
-    def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
-        if not document.text.startswith("/"):
-            return None
-        for line in reversed(buffer.history.get_strings()[-HISTORY_SEARCHED_MAX:]):
-            if line.startswith(document.text):
-                return Suggestion(line.removeprefix(document.text))
-        return None
+ESCAPE_SECONDS = 0.05
+"""After this long, an ESC byte is the Esc key rather than the start of another key's sequence."""
+PASTE_GAP_SECONDS = 0.2
+"""Longest pause within a paste, in a terminal that doesn't mark pastes."""
+SEQUENCE_LENGTH_MAX = 32
+_UNKNOWN_SEQUENCE = re.compile(r"\[[0-?]*[$@-~]|O(?:[EM]|[\d;]+[A-Z])")
+"""What follows ESC in a key that prompt-toolkit doesn't know, and would insert as text."""
+_MODIFIED_ENTER = re.compile(r"[\r\n]|O\d*M|\[13;\d+u|\[27;\d+;13~")
+"""What follows ESC for Alt-Enter, and for Shift-Enter in Konsole, kitty and xterm."""
+_BACKWARD_ALT_KEYS = {"b": "backward-word", Keys.Left: "backward-word", Keys.Backspace: "backward-kill-word"}
+_FORWARD_ALT_KEYS = {"f": "forward-word", Keys.Right: "forward-word", "d": "kill-word"}
 
 
 class NameCompleter(Completer):
@@ -51,73 +44,6 @@ class NameCompleter(Completer):
             document.text_before_cursor, self._session.known_names, self._session.cluster.servers
         ):
             yield Completion(suggestion.insert, -suggestion.replaces, display_meta=suggestion.note)
-
-
-class _StoredHistory(FileHistory):
-    """Typed lines in a file. While the file cannot be written, they are only remembered until the prompt closes."""
-
-    def __init__(self, path: Path, warn: Callable[[str], None]) -> None:
-        super().__init__(path)
-        self._path = path
-        self._warn = warn
-        self._has_warned = False
-
-    def load_history_strings(self) -> Iterable[str]:
-        try:
-            return super().load_history_strings()
-        except OSError:
-            return ()
-
-    def store_string(self, string: str) -> None:
-        if len(string) > STORED_CHARACTERS_MAX:
-            return
-        try:
-            _create_history_file(self._path)
-            # A terminal's invalid UTF-8 arrives as lone surrogates, which older versions of the toolkit cannot write.
-            super().store_string(join_surrogates(string).encode(errors="replace").decode())
-        except OSError as error:
-            if not self._has_warned:
-                self._has_warned = True
-                self._warn(
-                    _(
-                        "What you type cannot be saved in {file} ({error}). The chat works without that.",
-                        file=self._path,
-                        error=error.strerror,
-                    )
-                )
-
-
-def _create_history_file(path: Path) -> None:
-    make_folder(path.parent)
-    path.touch(OWNER_ONLY_FILE)  # it holds private messages
-
-
-def typed_history(path: Path | None, warn: Callable[[str], None]) -> History:
-    """Return the history of typed lines. If `path` is None, the history is not stored."""
-    if path is None:
-        return InMemoryHistory()
-    with suppress(OSError):  # `store_string` tries again, and warns the user
-        _create_history_file(path)
-    return _StoredHistory(path, warn)
-
-
-class WithoutSecrets(History):
-    """Wraps another history, and keeps out the lines for which `is_secret` is true: those with a name's code."""
-
-    def __init__(self, history: History, is_secret: Callable[[str], bool]) -> None:
-        super().__init__()
-        self._history = history
-        self._is_secret = is_secret
-
-    def load_history_strings(self) -> Iterable[str]:
-        return self._history.load_history_strings()
-
-    def append_string(self, string: str) -> None:
-        if not self._is_secret(string):
-            super().append_string(string)
-
-    def store_string(self, string: str) -> None:
-        self._history.store_string(string)
 
 
 def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
@@ -137,20 +63,86 @@ def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
         else:
             on_empty_cancel()
 
-    @bindings.add("escape", "enter")  # a terminal sends this for Alt-Enter
-    def _begin_line(event: KeyPressEvent) -> None:
-        event.current_buffer.insert_text("\n")
-
+    _bind_unmarked_pastes(bindings)
     return bindings
+
+
+def _bind_unmarked_pastes(bindings: KeyBindings) -> None:
+    """Keep a paste after a command such as /message together, even if the terminal sends it as ordinary keys.
+
+    A line break that arrives together with more text wasn't typed.
+    """
+    pasting_until = 0.0
+
+    @Condition
+    def is_pasting() -> bool:
+        app = get_app()
+        waiting_keys = app.key_processor.input_queue
+        has_more_text = bool(waiting_keys) and (waiting_keys[0].data.isprintable() or waiting_keys[0].data.isspace())
+        is_continued = "\n" in app.current_buffer.text and time.monotonic() < pasting_until
+        return (has_more_text or is_continued) and may_continue(app.current_buffer.text)
+
+    @bindings.add("enter", filter=is_pasting)
+    @bindings.add("tab", filter=is_pasting & Condition(lambda: "\n" in get_app().current_buffer.text))
+    def _insert(event: KeyPressEvent) -> None:
+        nonlocal pasting_until
+        event.current_buffer.insert_text("\t" if event.data == "\t" else "\n")
+        pasting_until = time.monotonic() + PASTE_GAP_SECONDS
 
 
 def ignored_keys() -> KeyBindings:
-    """Return bindings that disable two keys which people press by habit."""
+    """Return bindings that stop special keys from inserting characters or swallowing the next key.
+
+    Either would turn `/message bia …` into a message for the open channel.
+    """
     bindings = KeyBindings()
 
-    @bindings.add("c-z")
-    @bindings.add("c-s", filter=~is_searching)
+    # An eager binding doesn't wait to see whether its key begins one of prompt-toolkit's Emacs sequences.
+    @bindings.add("c-x", eager=True)
+    @bindings.add("c-]", eager=True)  # searches for the next character typed
+    @bindings.add("c-q")  # inserts the next key literally
+    @bindings.add("c-@")  # starts a selection, during which typing is ignored
+    @bindings.add("c-o")  # sends the line
+    @bindings.add("c-z")  # inserts an invisible character
+    @bindings.add("c-s", filter=~is_searching)  # takes the next line as a search term
+    @bindings.add(Keys.Any, filter=Condition(lambda: isinstance(_current_key().key, Keys)))  # any unbound special key
     def _ignore(_event: KeyPressEvent) -> None:
-        """Ctrl-Z would insert an invisible character, and Ctrl-S would take the next line as a text to search for."""
+        pass
 
+    # prompt-toolkit reports xterm's Shift-Enter as a plain Enter.
+    @bindings.add("enter", filter=Condition(lambda: _current_key().data.startswith("\x1b")))
+    def _begin_line(event: KeyPressEvent) -> None:
+        event.current_buffer.insert_text("\n")
+
+    bindings.add("escape", eager=True)(_handle_escape)
     return bindings
+
+
+def _current_key() -> KeyPress:
+    keys = get_app().key_processor.key_buffer
+    return keys[0] if keys else KeyPress(" ")
+
+
+def _handle_escape(event: KeyPressEvent) -> None:
+    """Handle the Esc key, or a key whose sequence begins with ESC. The rest of a sequence is already in the queue."""
+    buffer = event.current_buffer
+    waiting_keys = event.key_processor.input_queue
+    following = "".join(key.data if len(key.data) == 1 else "\0" for key in islice(waiting_keys, SEQUENCE_LENGTH_MAX))
+    # Alt-B can't be told from a quick Esc and B, so it is a letter unless there is a word to move over.
+    alt_keys = {
+        **(_BACKWARD_ALT_KEYS if buffer.document.text_before_cursor else {}),
+        **(_FORWARD_ALT_KEYS if buffer.document.text_after_cursor else {}),
+    }
+    if sequence := _MODIFIED_ENTER.match(following) or _UNKNOWN_SEQUENCE.match(following):
+        for _character in sequence[0]:
+            waiting_keys.popleft()
+        if sequence.re is _MODIFIED_ENTER:
+            buffer.insert_text("\n")
+    elif event.app.layout.is_searching:
+        stop_search()
+    elif buffer.complete_state is not None and following[:1].isalpha():
+        buffer.cancel_completion()
+    elif waiting_keys and waiting_keys[0].key in alt_keys:
+        get_by_name(alt_keys[waiting_keys.popleft().key]).call(event)
+    else:
+        buffer.cancel_completion()

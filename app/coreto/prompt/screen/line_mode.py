@@ -28,8 +28,11 @@ from coreto.output.render import DateSeparator, paint, paint_burst, plain, rende
 from coreto.output.results import Drawing, Facts, Leave, Result, Rows, for_person
 from coreto.output.tables import screen_reader_lines
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
-from coreto.prompt.interpreter.execute import execute, unsent_warnings
+from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
+from coreto.prompt.interpreter.input_gate import Batch, InputGate
+from coreto.prompt.interpreter.pasted_input import may_continue
+from coreto.prompt.screen.waiting_input import has_waiting_input
 from coreto.prompt.session import ChatSession, Mode
 from coreto.texts import _
 from coreto.texts.user_text import bare, encoding_of, script_lines
@@ -44,6 +47,8 @@ SCRIPT_WAITING_SECONDS = 2.0
 """Seconds that a script waits for a reply before it continues. This is usually enough for an election."""
 LINES_MAX = 1_000
 """Maximum lines read while the first of them waits for the servers."""
+PASTED_LINES_MAX = 10_000
+"""Maximum lines kept of one paste; far more than fit into a message."""
 BURST_MESSAGES_MAX = 20
 """Maximum messages shown in one output."""
 
@@ -70,6 +75,8 @@ class LineMode:
         self._stderr = stderr
         self._as_data = as_data
         self._is_spoken = is_spoken
+        self._gate = InputGate(session)
+        session.on_logout = self._warn_of_screen
         # A screen reader means that a person types. `max_wait`: the seconds after which a line that waits for the
         # servers counts as stuck, so that a later line may overtake it.
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
@@ -109,7 +116,10 @@ class LineMode:
             else:
                 background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
             for line in lines_to_execute(self._read_lines(prepare_input(source)), live=live):
-                self.submit(line)
+                if self._is_spoken:
+                    self._submit_typed(line)
+                else:
+                    self.submit(line)
                 self._wait_for_next_line()
                 if self.leave_result is not None:
                     break
@@ -139,13 +149,28 @@ class LineMode:
             # A banner is a question about a name, or a name's code, that stays until the next line.
             if self._session.name_dialogue.banner and not bare(line):  # Enter alone answers a banner
                 self.submit("")  # `lines_to_execute` skips blank lines
-            yield line
+            yield _with_pasted_lines(line, source) if self._is_spoken else line
             self._awaits_line = True
         self._awaits_line = False
 
-    def submit(self, line: str) -> None:
+    def _submit_typed(self, text: str) -> None:
+        decision = self._gate.take(text)
+        with self._output_lock:
+            write_lines(self._stderr, [*decision.notice.splitlines(), *self._gate.question.splitlines()])
+        batch = Batch(self._session)
+        for line in decision.lines:
+            self.submit(line, batch)
+
+    def _warn_of_screen(self) -> None:
+        if self._is_spoken:
+            with self._output_lock:
+                write_lines(
+                    self._stderr, [_("Earlier messages stay on this screen. On a shared machine, close the window.")]
+                )
+
+    def submit(self, line: str, batch: Batch | None = None) -> None:
         """Execute a line after all earlier lines."""
-        self._running.append(self._queues.submit(line, partial(self._execute, line)))
+        self._running.append(self._queues.submit(line, partial(self._execute, line, batch or Batch(self._session))))
 
     def _wait_for_next_line(self) -> None:
         """Wait until it is time to read the next line. If an earlier line failed with an unexpected error, raise that
@@ -160,10 +185,10 @@ class LineMode:
         stop_request.wait_for(oldest)
         oldest.result()
 
-    def _execute(self, line: str) -> None:
+    def _execute(self, line: str, batch: Batch) -> None:
         """Execute a line. Called in a separate thread (see the module `execution_lanes`)."""
         try:
-            result = execute(self._session, line)
+            result = batch.execute(line)
         except Exception as failure:  # of any kind: only this line fails
             error = explain(failure)
             with self._output_lock:
@@ -237,6 +262,15 @@ class LineMode:
     def _show_notices(self) -> None:
         with self._output_lock:
             write_lines(self._stderr, map(visible, self._session.notices.take_news()))
+
+
+def _with_pasted_lines(first_line: str, terminal: TextIO) -> str:
+    """Join a command such as /message with the lines that were pasted along with it."""
+    lines = [first_line]
+    while may_continue(first_line) and has_waiting_input(terminal) and (line := terminal.readline()):
+        if len(lines) <= PASTED_LINES_MAX:
+            lines.append(line)
+    return "".join(lines)
 
 
 def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:

@@ -27,9 +27,11 @@ from typing import Any
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import Application, create_app_session
+from prompt_toolkit.clipboard import InMemoryClipboard
 from prompt_toolkit.data_structures import Point
 from prompt_toolkit.filters import Condition
 from prompt_toolkit.formatted_text import ANSI, FormattedText, StyleAndTextTuples, to_formatted_text
+from prompt_toolkit.history import InMemoryHistory
 from prompt_toolkit.input import Input
 from prompt_toolkit.output import ColorDepth, Output
 from prompt_toolkit.renderer import print_formatted_text
@@ -37,25 +39,21 @@ from prompt_toolkit.styles import Style
 
 from coreto.launcher.program import stop_request
 from coreto.net.crash_log import explain
-from coreto.output.control_characters import visible
+from coreto.output.control_characters import ERASE_SCROLLBACK, visible
 from coreto.output.line_wrapping import INDENT, Line, fold_line, wrap_text
 from coreto.output.render import DateSeparator, paint, paint_burst, paint_error, paint_message, paint_sentence
 from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
-from coreto.prompt.interpreter.execute import execute, unsent_warnings
+from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
-from coreto.prompt.interpreter.parse import is_command, separate
+from coreto.prompt.interpreter.input_gate import Batch, InputGate
+from coreto.prompt.interpreter.parse import is_command
 from coreto.prompt.names.dialogue import without_codes
 from coreto.prompt.screen.captured_output import CapturedOutput
-from coreto.prompt.screen.key_bindings import (
-    EarlierCommands,
-    NameCompleter,
-    WithoutSecrets,
-    key_bindings,
-    typed_history,
-)
+from coreto.prompt.screen.input_history import EarlierCommands, PersonalHistory, typed_history
+from coreto.prompt.screen.key_bindings import ESCAPE_SECONDS, NameCompleter, key_bindings
 from coreto.prompt.screen.status_line import status_line
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
@@ -103,7 +101,8 @@ class TerminalPrompt:
         self._session = session
         self._input = terminal_input
         self._output = terminal_output
-        self._history_file = history_file
+        self._history = PersonalHistory(typed_history(history_file, session.notices.add), session.name_dialogue.hides)
+        self._gate = InputGate(session)
         self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
         self._style = Style.from_dict(STYLES)
         self._captured = CapturedOutput(self._wake)
@@ -160,6 +159,7 @@ class TerminalPrompt:
         self._needs_paint = asyncio.Event()
         self._session.chat.call_on_arrival(self._wake)
         self._prompt = self._make_prompt()
+        self._session.on_logout = lambda: self._loop.call_soon_threadsafe(self._clear_private_text)
         self._write_sentences("", *first_lines)
         with ExitStack() as stack:
             threads = {
@@ -195,31 +195,39 @@ class TerminalPrompt:
     # Reading.
 
     async def _read_loop(self) -> None:
+        draft = ""
         while self.leave_result is None:
             if stop_request.is_requested():  # prompt-toolkit swallows a cancellation while it finishes a line
                 raise asyncio.CancelledError
             try:
                 # Signals are handled outside the prompt; Ctrl-C arrives here as a key.
-                line = await self._prompt.prompt_async(handle_sigint=False, set_exception_handler=False)
+                line = await self._prompt.prompt_async(default=draft, handle_sigint=False, set_exception_handler=False)
             # The user has pressed Ctrl-D, which works like /quit. Or `_show` has ended the input after a `Leave`.
             except EOFError:
+                draft = ""
                 if self.leave_result is None and not self._queues.is_busy("leave"):
                     self._submit("/quit", is_shown=False)
                     continue
                 if self._queues.is_busy("chat"):  # Ctrl-D again: the user does not want to wait
                     self._cancel_commands()
                 return
-            for part in separate(line):  # a paste of several commands becomes several lines
+            lines, notice, draft = self._gate.take(line)
+            if notice:
+                self._write_sentences("warning", notice)
+            batch = Batch(self._session)
+            for part in lines:
                 if bare(part) or self._session.name_dialogue.banner:  # Enter alone answers a banner
-                    self._submit(part)
+                    self._submit(part, batch)
 
-    def _submit(self, line: str, *, is_shown: bool = True) -> None:
+    def _submit(self, line: str, batch: Batch | None = None, *, is_shown: bool = True) -> None:
         """Execute a line in its queue. `is_shown`: whether a command is repeated on the screen."""
 
         async def wait_for_execution() -> None:
             await asyncio.wrap_future(execution)
 
-        execution = self._queues.submit(line, partial(self._execute, line, is_shown=is_shown))
+        execution = self._queues.submit(
+            line, partial(self._execute, line, batch or Batch(self._session), is_shown=is_shown)
+        )
         task = self._tasks.create_task(wait_for_execution())
         self._line_tasks.add(task)
         task.add_done_callback(self._line_tasks.discard)
@@ -227,6 +235,9 @@ class TerminalPrompt:
 
     def _cancel_commands(self) -> None:
         """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
+        if self._gate.question:
+            self._write_sentences("warning", self._gate.cancel().notice)
+            return
         if not self._queues.is_busy("chat") and not self._queues.is_busy("cluster"):
             if self._queues.is_busy("here"):  # a fault waits for its confirmation
                 self._queues.cancel("here")
@@ -238,15 +249,32 @@ class TerminalPrompt:
         if cancelled_count:
             self._write_sentences("warning", _("Commands not carried out: {count}.", count=cancelled_count))
 
+    def _clear_private_text(self) -> None:
+        """After a logout, clear every place from which the next person could get the user's text back."""
+        prompt = self._prompt
+        self._gate.cancel()
+        self._history.forget_private_lines()
+        prompt.default_buffer.reset(prompt.default_buffer.document)  # drops its copy of the history, and its undo stack
+        prompt.clipboard = InMemoryClipboard()  # Ctrl-Y pastes what Ctrl-U has cut
+        prompt.search_buffer.history = InMemoryHistory()
+        prompt.search_buffer.reset()
+        prompt.app.current_search_state.text = ""
+        self._days = DateSeparator()
+        prompt.app.renderer.clear()
+        if type(self._output).__name__ != "Win32Output":  # a legacy console, whose whole buffer `clear` has erased
+            self._output.write_raw(ERASE_SCROLLBACK)
+            self._output.flush()
+        prompt.app.invalidate()
+
     # Executing.
 
-    def _execute(self, line: str, *, is_shown: bool) -> None:
+    def _execute(self, line: str, batch: Batch, *, is_shown: bool) -> None:
         """Execute a line. Called in a separate thread, not in the event loop."""
         if is_shown:
             self._loop.call_soon_threadsafe(self._echo, line)
         outcome: Result | Exception
         try:
-            outcome = execute(self._session, line)
+            outcome = batch.execute(line)
         except Exception as error:  # of any kind: only this line fails
             outcome = explain(error)
         self._loop.call_soon_threadsafe(self._show, line, outcome)
@@ -384,15 +412,14 @@ class TerminalPrompt:
             completer=NameCompleter(self._session),
             auto_suggest=EarlierCommands(),
             complete_while_typing=Condition(lambda: is_offered(prompt.default_buffer.document.text_before_cursor)),
-            history=WithoutSecrets(
-                typed_history(self._history_file, self._session.notices.add), self._session.name_dialogue.hides
-            ),
+            history=self._history,
             is_password=Condition(lambda: self._session.name_dialogue.hides(prompt.default_buffer.text)),
             key_bindings=key_bindings(self._cancel_commands),
             color_depth=self._color_depth,
             style=self._style,
             erase_when_done=True,
         )
+        prompt.app.ttimeoutlen = ESCAPE_SECONDS
         is_told_of_resizes = hasattr(signal, "SIGWINCH") and threading.current_thread() is threading.main_thread()
         if is_told_of_resizes:  # then prompt-toolkit need not wake up to ask for the size
             prompt.app.terminal_size_polling_interval = None
@@ -414,7 +441,7 @@ class TerminalPrompt:
         columns = self._columns()
         text = status_line(self._session, columns - 1, waiting=self._queues.waiting())
         fragments = [(style, f"{row}\n") for row in _status_rows(text, columns)]
-        if banner := self._session.name_dialogue.banner:
+        for banner in (self._gate.question or self._session.name_dialogue.banner).splitlines():
             fragments += [("class:warning", f"{line}\n") for line in wrap_text(visible(banner), columns)]
         fragments.append(("class:question", self._input_label()))
         return FormattedText(fragments)

@@ -23,9 +23,10 @@ from coreto.journal.event_sentences import sentence_for_code
 from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.output.results import Column, Done, Leave, Result, Rows
+from coreto.prompt.cluster.server_names import COORDINATOR_WORDS, resolve_server
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import Argument, Handler, PromptCommand, whole_number
-from coreto.prompt.interpreter.name_suggestions import nearest
+from coreto.prompt.interpreter.name_suggestions import nearest_command
 from coreto.prompt.interpreter.parse import arguments_in
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_duration
@@ -50,8 +51,6 @@ STATES = {
     "killed": N_("killed"),
     "down": N_("exited"),
 }
-COORDINATOR = ("coordinator", "coordenador")
-"""These words stand for the container that was last announced as coordinator, unless a container has that name."""
 
 
 class TappedProject:
@@ -102,7 +101,7 @@ class TappedProject:
         if command is None and comparable(command_name) in fault_names:
             raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=command_name))
         if command is None:
-            similar_name = nearest(command_name, BY_NAME)
+            similar_name = nearest_command(command_name, BY_NAME)
             error = _("There is no command /{name} here: type /help for the list.", name=command_name)
             raise UsageError(
                 _("{error} Did you mean {near}?", error=error, near=f"/{similar_name}") if similar_name else error
@@ -215,8 +214,9 @@ class TappedProject:
         return Done("")
 
     def _resolve_coordinator(self, name: str) -> str:
-        if name in self.run.containers or comparable(name) not in COORDINATOR:
-            return name
+        return resolve_server(name, lambda: self.run.containers, self._announced_coordinator)
+
+    def _announced_coordinator(self) -> str:
         if not self._coordinator:
             raise ChatError(_("Coordinator: unknown (no announcement was seen)"))
         return self._coordinator
@@ -311,7 +311,9 @@ COMMANDS = (
         ("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), TappedProject.status
     ),
     _command(
-        ("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), TappedProject.election
+        ("election", "eleicao", *COORDINATOR_WORDS),
+        N_("list the announcements of a coordinator"),
+        TappedProject.election,
     ),
     _command(("findings", "achados"), N_("list what stands out"), TappedProject.findings),
     _command(

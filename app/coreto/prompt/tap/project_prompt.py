@@ -78,12 +78,13 @@ def _terminal_lines(project: TappedProject) -> Iterator[Iterator[str]]:
     from prompt_toolkit.completion import WordCompleter
     from prompt_toolkit.patch_stdout import patch_stdout
 
-    from coreto.prompt.screen.key_bindings import ignored_keys
+    from coreto.prompt.screen.key_bindings import ESCAPE_SECONDS, ignored_keys
 
     completions = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
     session: PromptSession[str] = PromptSession(
         "tap> ", completer=WordCompleter(completions, WORD=True), key_bindings=ignored_keys()
     )
+    session.app.ttimeoutlen = ESCAPE_SECONDS
     # Never ask the terminal for its cursor position (CPR); `run._open_terminal` gives the reason.
     session.output.enable_cpr = False  # type: ignore[attr-defined]
 

@@ -54,7 +54,8 @@ export function toggleIgnored(talk, user) {
   const isNew = others.length === talk.ignored.length && user !== talk.user;
   if (isNew && others.length >= IGNORED_MAX) return talk.change({ notice: chatTexts().ignoreLimit(IGNORED_MAX) });
   remember(`ignored ${talk.user}`, (isNew ? [...others, user] : others).join("\n"));
-  talk.change({ notice: isNew ? chatTexts().nowIgnored(user) : "", sheet: isNew ? null : talk.sheet });
+  const hint = talk.right === "teach" ? ` ${chatTexts().howToMute(user)}` : "";
+  talk.change({ notice: isNew ? chatTexts().nowIgnored(user) + hint : "", sheet: isNew ? null : talk.sheet });
   talk.sync();
 }
 

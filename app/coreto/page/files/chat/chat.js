@@ -103,7 +103,7 @@ export function Chat({ talk, status, tools }) {
   // The frame draws ten times a second; the chat only when it has changed.
   const draw = () => html`<div class="chat ${talk.showsList ? "shows-list" : ""}">
     ${talk.user ? html`<${Places} talk=${talk} tools=${tools} />
-      <div class="chat-open"><${Heading} talk=${talk} status=${status} /><${Messages} talk=${talk} /><${Notice} talk=${talk} /><${Composer} talk=${talk} /></div>
+      <div class="chat-open"><${Heading} talk=${talk} status=${status} /><${Messages} talk=${talk} /><${Notice} talk=${talk} /><${Composer} key=${talk.user} talk=${talk} /></div>
       <${Sheet} talk=${talk} />` : html`<${Entrance} talk=${talk} tools=${tools} />`}
   </div>`;
   return useMemo(draw, [talk.version, language(), status, tools]);

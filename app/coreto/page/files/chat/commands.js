@@ -12,8 +12,8 @@ import { folded } from "./rows.js";
 const SUGGESTIONS_MAX = 6;
 const BEGINS_WITH_PERSON = /^\/\S+\s+@\S+\s+\S/; // such as `/history @Bia Souza`
 
-/** As at the prompt, `//` and `/home/ana` are messages. @param {string} line */
-export const isCommand = (line) => /^\/[^/\s]*(\s|$)/.test(line);
+/** As at the prompt, `//`, a C comment and `/home/ana` are messages. @param {string} line */
+export const isCommand = (line) => /^[\s\p{Cf}]*\/(?!\*)[^/\s]*(\s|$)/u.test(line);
 
 /** The commands of this page, by language. @type {Map<string, Promise<Command[]>>} */
 const offered = new Map();
@@ -38,7 +38,7 @@ const show = (talk, sheet) => talk.change({ sheet, notice: "" });
 export async function showHelp(talk, typed = "") {
   const wanted = folded(typed).replace(/^\//, "");
   const all = await commandsOf(talk);
-  const found = all.filter((one) => [one.name, one.group, ...one.aliases].includes(wanted));
+  const found = all.filter((one) => [one.name, one.group, ...one.group_titles, ...one.aliases].includes(wanted));
   const rows = found.length ? found.map((one) => [one.usage, one.help, one.example]) : all.map((one) => [one.usage, one.help]);
   show(talk, { kind: "table", table: { title: chatTexts().commands, rows, footer: chatTexts().slashHelp } });
 }
@@ -77,28 +77,35 @@ const IN_BROWSER = {
 
 /** @param {Talk} talk @param {string} place @param {string} text */
 async function writeElsewhere(talk, place, text) {
+  const { user } = talk;
   const answer = await talk.write(place, text);
-  if (place !== talk.place) talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
+  if (talk.user === user && place !== talk.place) talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
 }
 
 /**
  * Carry out a line that was typed under the heading `place`; return false if it was not understood.
+ * With `waits`, wait for the command to finish, and also return false if it failed.
  * @param {Talk} talk @param {string} place @param {string} line
  */
-export async function runLine(talk, place, line) {
-  const { error, command, arguments: given } = await talk.attempt("read", { line });
+export async function runLine(talk, place, line, waits = false) {
+  const { user } = talk;
+  const { error, command, arguments: given, is_chat: isChat } = await talk.attempt("read", { line });
   if (command === "message" || BEGINS_WITH_PERSON.test(line)) {
     const answer = await talk.ask("readings", { line });
     if (answer.error) {
       talk.change({ notice: sentenceOf(answer) });
       return false;
     }
-    if (answer.readings.length) return runReading(talk, place, answer);
+    if (answer.readings.length && talk.user === user) return runReading(talk, place, answer);
   }
-  if (error) return false;
-  if (Object.hasOwn(IN_BROWSER, command)) IN_BROWSER[command](talk, given, place);
-  else if (!isAboutShown(talk, command, given)) runAtPrompt(talk, line);
-  return true;
+  if (error || talk.user !== user) return false;
+  /** @type {any} */
+  let outcome;
+  if (Object.hasOwn(IN_BROWSER, command)) outcome = IN_BROWSER[command](talk, given, place);
+  else if (!isAboutShown(talk, command, given)) outcome = runAtPrompt(talk, line, isChat ? place : "");
+  if (!waits) return true;
+  outcome = await outcome;
+  return outcome !== false && !outcome?.error;
 }
 
 /**
@@ -131,12 +138,15 @@ function isAboutShown(talk, command, { topic = "", decision = "" }) {
   return true;
 }
 
-/** @param {Talk} talk @param {string} line */
-async function runAtPrompt(talk, line) {
-  const answer = await talk.post("run", { line, lang: language() });
+/** A chat command needs the user and the open conversation, `place`. @param {Talk} talk @param {string} line */
+async function runAtPrompt(talk, line, place = "") {
+  const { user } = talk;
+  const answer = await (place ? talk.ask("command", { line, place }) : talk.post("run", { line, lang: language() }));
+  if (talk.user !== user) return false;
   if (answer.confirm) show(talk, { kind: "confirm", question: answer.done, act: () => runAtPrompt(talk, answer.confirm) });
   else if (answer.table) show(talk, { kind: "table", table: answer.table });
   else talk.change({ sheet: null, notice: answer.error ? sentenceOf(answer) : answer.done });
+  return !answer.error;
 }
 
 /**

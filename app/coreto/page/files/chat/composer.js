@@ -3,7 +3,8 @@
 import { html, useEffect, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, titleOf } from "../texts/chat.js";
-import { commandsOf, isCommand, runLine, suggestions } from "./commands.js";
+import { commandsOf, suggestions } from "./commands.js";
+import { submitInput, trimmed } from "./input.js";
 
 const TEXT_BYTES = 4096; // as the servers count
 
@@ -22,12 +23,14 @@ export function Composer({ talk }) {
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   const [commands, setCommands] = useState(/** @type {import("./types.js").Command[]} */ ([]));
   const [chosen, choose] = useState(-1);
+  const [isMenuClosed, setMenuClosed] = useState(false);
   const [, redraw] = useState(0);
   const draft = drafts.get(place) ?? "";
   /** @param {string} text */
   const setDraft = (text) => {
     drafts.set(place, text);
     choose(-1);
+    setMenuClosed(false);
     redraw((count) => count + 1);
   };
   useEffect(() => void (draft.startsWith("/") && commandsOf(talk).then(setCommands)), [draft.startsWith("/"), language()]);
@@ -37,7 +40,7 @@ export function Composer({ talk }) {
     if (draft) style.height = `${(field.current?.scrollHeight ?? 0) + 3}px`;
   }, [draft]);
   const users = [...lobby.here, ...talk.active, ...talk.stretch.messages.map((one) => one.user)].filter((user) => user !== talk.user);
-  const offered = suggestions(draft, commands, { channels: lobby.channels, users, servers: lobby.voters });
+  const offered = isMenuClosed ? [] : suggestions(draft, commands, { channels: lobby.channels, users, servers: lobby.voters });
   /** @param {string} line */
   const complete = (line) => {
     setDraft(line);
@@ -46,20 +49,22 @@ export function Composer({ talk }) {
   /** @param {Event} event */
   const submit = async (event) => {
     event.preventDefault();
-    const text = (drafts.get(place) ?? "").trim();
+    const text = trimmed(drafts.get(place) ?? "");
     if (!text) return;
     if (new TextEncoder().encode(text).length > TEXT_BYTES) return talk.change({ notice: words.tooLong });
     if (talk.outbox.isFull) return talk.change({ notice: words.outboxFull });
     setDraft("");
-    if (!isCommand(text)) talk.write(place, text.replace(/^\/\//, "/"));
-    else if (!(await runLine(talk, place, text))) setDraft([text, drafts.get(place)].filter(Boolean).join("\n"));
+    await submitInput(talk, place, text);
   };
   /** @param {KeyboardEvent} event */
   const onKeyDown = (event) => {
     const { key } = event;
+    // The frame would take the focus away, and read the next message as shortcuts, one of which kills a server.
+    if (key === "Escape") event.stopPropagation();
     if (event.isComposing || event.shiftKey) return;
     if (offered.length && (key === "ArrowDown" || key === "ArrowUp")) choose(key === "ArrowDown" ? (chosen + 1) % offered.length : (chosen < 1 ? offered.length : chosen) - 1);
     else if ((key === "Tab" && offered.length) || (key === "Enter" && offered[chosen])) complete(offered[Math.max(chosen, 0)].line);
+    else if (key === "Escape") setMenuClosed(true);
     else if (key === "Enter") submit(event);
     else return;
     event.preventDefault();

@@ -7,6 +7,7 @@ import { html, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
+import { spansOf } from "./code-spans.js";
 import { dayOf, partsOf, rowsOf } from "./rows.js";
 import { HOME } from "./talk.js";
 
@@ -43,10 +44,11 @@ const pinOf = ({ place, pinned }) => (place === HOME ? pinned : null);
 
 /** @param {Talk} talk @param {{ user: string, text: string }} message @param {number} [stop] the `tabindex` of its links */
 function textOf(talk, { user, text }, stop) {
-  const parts = partsOf(text, talk.lobby.channels).map(({ text, address, channel }) => {
+  const linked = (/** @type {string} */ prose) => partsOf(prose, talk.lobby.channels).map(({ text, address, channel }) => {
     if (address) return html`<a href=${address} tabindex=${stop} target="_blank" rel="noopener noreferrer">${text}</a>`;
     return channel ? html`<button class="chat-link" tabindex=${stop} onClick=${() => talk.open(channel)}>${text}</button>` : text;
   });
+  const parts = spansOf(text).map((span) => (span.kind === "prose" ? linked(span.text) : html`<code class="chat-${span.kind}" dir="ltr">${span.text}</code>`));
   return html`<bdi class="chat-text ${text.startsWith(`* ${user} `) ? "action" : ""}">${parts}</bdi>`;
 }
 

@@ -24,7 +24,7 @@ const Confirm = ({ talk, question, act }) => html`<p>${question}</p>
 const Choices = ({ choices }) => choices.map(({ label, act }) => html`<button class="chat-item" onClick=${act}><bdi>${label}</bdi></button>`);
 
 const VIEWS = { channels: Channels, people: People, search: Search, menu: Menu, class: ClassMenu, message: MessageMenu, journey: Journey, table: Table, confirm: Confirm,
-  name: OwnName, names: ProtectedNames, code: NewCode, logout: LogOut, whom: Choices };
+  name: OwnName, names: ProtectedNames, code: NewCode, logout: LogOut, whom: Choices, destination: Choices };
 
 /** @param {{ talk: Talk }} props */
 export function Sheet({ talk }) {

@@ -9,6 +9,7 @@ import { nameTexts } from "../texts/names.js";
 import { codeOf, keepCode, unconfirmed } from "./codes.js";
 import { Conversations, isForReader } from "./conversations.js";
 import { Drafts } from "./drafts.js";
+import { followLogouts, logOut } from "./logout.js";
 import { Outbox } from "./outbox.js";
 import { Stretch, cursorOf, isDirect } from "./stretch.js";
 
@@ -77,6 +78,7 @@ export class Talk {
   constructor(post, draw) {
     this.post = post;
     this.draw = draw;
+    followLogouts(this);
     this.outbox = new Outbox((unsent) => this.#deliver(unsent), () => this.change());
     /** Compare the conversations and the open one with the servers. */
     this.sync = oneAtATime(() => this.#sync());
@@ -354,10 +356,7 @@ export class Talk {
 
   /** Log out, and forget the name's code. Before that, the user can note it down. */
   logOut(isConfirmed = false) {
-    const { user } = this;
-    if (codeOf(user) && !isConfirmed) return this.change({ sheet: { kind: "logout" }, notice: "" });
-    this.leave();
-    keepCode(user, "");
+    logOut(this, isConfirmed);
   }
 
   /** Show the login. */
@@ -374,6 +373,7 @@ export class Talk {
     remember("user", user);
     Object.assign(this, { user, place: "", sheet: null, notice: "", freshCode: "" });
     this.drafts.clear();
+    if (user) this.outbox.drop((one) => one.user !== user);
     this.#forget();
   }
 
@@ -446,7 +446,7 @@ export class Talk {
     if (answer.rule === "channel_unknown" && unsent.place !== place) answer = await send();
     // To a sender without a code, the servers show neither the text nor the id of a private message.
     unsent.index = answer.index;
-    if (!answer.error) this.sent = new Map([...this.sent].slice(1 - RECENT_MAX)).set(answer.index, unsent.text);
+    if (!answer.error && unsent.user === this.user) this.sent = new Map([...this.sent].slice(1 - RECENT_MAX)).set(answer.index, unsent.text);
     this.outbox.recognise(this.stretch.messages);
     if (!answer.error && isDirect(place) && !this.conversations.all.get(place)?.joined) {
       // The servers list a direct chat by themselves only for its receiver.

@@ -85,6 +85,7 @@ export interface Command {
   name: string;
   aliases: string[];
   group: string;
+  group_titles: string[];
   usage: string;
   help: string;
   example: string;
@@ -112,7 +113,7 @@ export type Sheet =
   | { kind: "search"; text?: string }
   | { kind: "message" | "journey"; message: Message }
   | { kind: "table"; table: Table }
-  | { kind: "whom"; choices: Choice[] }
+  | { kind: "whom" | "destination"; choices: Choice[] }
   | { kind: "confirm"; question: string; act: () => unknown };
 
 export interface Choice {

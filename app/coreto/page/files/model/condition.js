@@ -15,7 +15,7 @@ import { rolesOf } from "./cluster.js";
 
 /** @type {Condition} */
 export const HEALTHY = { down: [], faults: {}, shift: 0 };
-const ANYBODY = ["all", "todos", "coordinator", "coordenador"];
+const ANYBODY = ["all", "todos", "coordinator", "coordenador", "leader", "lider", "líder"];
 
 /** @param {string} fault */
 const commandOf = (fault) => (fault === "cut" ? "partition" : fault.replace("_", "-"));

@@ -1,0 +1,54 @@
+"""Shell commands reach the user's own cluster, and say so when they use another."""
+
+import json
+
+import pytest
+
+from coreto.cli import main
+from coreto.cli.operate import control, find_cluster
+from coreto.cli.parser import parse
+from tests.support.classroom import taught_cluster
+
+pytestmark = pytest.mark.processes
+
+
+@pytest.fixture
+def neighbour(monkeypatch, tmp_path):
+    """Pretend that the default ports are in use, and that the user's data folder is empty."""
+    monkeypatch.setattr(find_cluster, "listening", list)
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path))
+
+
+def port_for(*arguments):
+    options = parse(list(arguments))
+    find_cluster.find_cluster(options, arguments)
+    return options.base_port
+
+
+def test_own_cluster_comes_before_the_default_ports(neighbour, monkeypatch, tmp_path, capsys):
+    (tmp_path / "control.json").touch()
+    monkeypatch.setattr(find_cluster, "find_running", lambda _file: {"broker": "tcp://127.0.0.1:5655"})
+    assert (port_for("admin", "list"), port_for("chat"), port_for("chat", "--base-port", "5555")) == (5655, 5655, 5555)
+    assert control._host_of_other_cluster(parse(["status"])) is None
+    assert capsys.readouterr().err == ""
+
+
+def test_other_cluster_is_used_with_a_warning(neighbour, capsys):
+    assert port_for("admin", "list") == 5555
+    assert control._host_of_other_cluster(parse(["status"])) == "127.0.0.1"
+    assert capsys.readouterr().err.count("may be someone else's") == 2
+
+
+def test_exec_only_reports_another_cluster(neighbour, capsys):
+    assert main(["exec", "kill s3"]) == 4
+    assert "Another cluster is running at 127.0.0.1:5555" in capsys.readouterr().err
+
+
+def test_shell_commands_accept_leader(capsys):
+    with taught_cluster() as (cluster, _phones):
+        flags = ["--base-port", cluster.broker.rpartition(":")[2], "--json"]
+        assert main(["admin", "show", "leader", *flags]) == 0
+        status = json.loads(capsys.readouterr().out)
+        assert status["role"] == "coordinator"
+        main(["promote", "coordenador", *flags])
+        assert "coordenador" not in capsys.readouterr().out

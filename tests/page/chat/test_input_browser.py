@@ -1,0 +1,76 @@
+"""Pasting, code and logging out, in a real browser."""
+
+import pytest
+from playwright.sync_api import expect
+
+from coreto import Client
+from tests.support.classroom import PROJECTOR, taught_cluster, windows
+
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
+EDITOR = ".chat-composer textarea"
+
+
+@pytest.fixture(scope="module")
+def room():
+    with taught_cluster() as made:
+        yield made
+
+
+def test_paste_has_one_destination_and_code_stays_text(browser, room):
+    cluster, _phones = room
+    with windows(browser) as window, Client(cluster.broker) as client:
+        client.login("rui")
+        prof = window(cluster.address, PROJECTOR)
+        prof.page.click("[data-tab=chat]")
+        editor = prof.enter("prof").page.locator(EDITOR)
+        editor.fill("/me")
+        expect(prof.page.locator(".chat-suggestions")).to_be_visible()
+        editor.press("Escape")
+        expect(prof.page.locator(".chat-suggestions")).to_have_count(0)
+        expect(editor).to_be_focused()
+
+        code = "  // secret\n/kill s1\n\t/* end */"
+        prof.type(f"/message rui {code}")
+        expect(prof.page.locator("dialog")).to_contain_text("Not sent yet")
+        prof.picture("paste-question")
+        assert not client.history(user="rui")
+        prof.page.get_by_role("button", name="Keep the lines together").click()
+        expect(prof.page.locator(".chat-notice")).to_contain_text("rui")
+        assert [row.message for row in client.history(user="rui")] == [code]
+
+        prof.type("message rui secret")
+        expect(prof.page.locator("dialog")).to_contain_text("looks like a direct message")
+        prof.tap("Close")
+        prof.type("/join geral\n/join @nobody\nsecret")
+        expect(editor).to_have_value("/join @nobody\nsecret")
+        prof.type("x" * 5000)
+        expect(prof.page.locator(".chat-notice")).to_contain_text("too long")
+        expect(editor).to_have_value("x" * 5000)
+        prof.type("/channel lab\noi\n/me waves")
+        prof.sees("oi")
+        assert not client.history(channel="geral")
+
+        prof.type("// **see** `a  <b>` and ``x`y``:\n```c\nif (a)\n    #geral https://example.org\n```\nit`s all")
+        spans = prof.page.locator("[data-index] .chat-text code")
+        expect(spans).to_have_count(3)
+        assert spans.all_inner_texts() == ["a  <b>", "x`y", "if (a)\n    #geral https://example.org"]
+        expect(spans.locator("*")).to_have_count(0)
+        assert "monospace" in spans.first.evaluate("code => getComputedStyle(code).fontFamily")
+        assert prof.texts()[-1].startswith("// **see** ")
+        prof.picture("code")
+
+
+def test_logout_clears_private_text_in_every_tab(browser, room):
+    _cluster, phones = room
+    with windows(browser) as window:
+        ana = window(phones).enter_unprotected("ana")
+        other_tab = ana.page.context.new_page()
+        other_tab.goto(phones)
+        other_tab.fill(EDITOR, "secret draft")
+        ana.type("/message nobody secret")
+        expect(ana.page.locator(".chat-notice")).to_contain_text("Nobody has this name")
+        ana.type("/logout")
+        ana.page.click("dialog button.primary")
+        for tab in (ana.page, other_tab):
+            expect(tab.locator(".chat-entrance")).to_be_visible()
+            assert "secret" not in tab.evaluate("JSON.stringify([localStorage, sessionStorage])") + tab.content()

@@ -1,0 +1,160 @@
+"""One input has one destination."""
+
+import random
+from contextlib import suppress
+
+import pytest
+
+from coreto.prompt.commands import COMMANDS, PLAIN_TEXT
+from coreto.prompt.errors import FAILURES
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.input_gate import Batch, InputGate
+from coreto.prompt.interpreter.pasted_input import kind_of
+from coreto.prompt.session import Mode
+
+CODE_AND_PROSE = [
+    "int f() {", "}", "/* resposta */", "/**", "// comment", "//TODO", "#include <zmq.h>", "/usr/bin/env python", "```",
+    "não  entendi, professora", "yes", "1", '"quoted" text', "> /kill s3", "a\tb",
+]  # fmt: skip
+COMMAND_LIKE = ["/kill s1", "/quit", "/publish geral oi", "/join geral", "/logout", "/nonsense", "/ 2"]
+DESTINATIONS = {
+    "": "geral",
+    "publish": "lab",
+    "message": "@Rui Lima",
+    "me": "geral",
+    "topic": "topic",
+    "search": "search",
+}
+ARGUMENTS = {"channel": "lab", "user": "Rui Lima", "text": ""}
+text_commands = pytest.mark.parametrize(
+    "command", [command for command in (PLAIN_TEXT, *COMMANDS) if command.takes_text], ids=lambda command: command.name
+)
+
+
+@pytest.fixture
+def gate(session, chat):
+    chat.people.append("Rui Lima")
+    chat.rooms["lab"] = []
+    execute(session, "/login ana")
+    execute(session, "/join geral")
+    session.mode = Mode.TERMINAL
+    return InputGate(session)
+
+
+def prefix_of(command):
+    return (
+        " ".join([f"/{command.name}", *(ARGUMENTS[argument.kind] for argument in command.arguments)])
+        if command.name
+        else ""
+    )
+
+
+def enter(gate, session, text):
+    batch = Batch(session)
+    for line in gate.take(text).lines:
+        with suppress(*FAILURES):
+            batch.execute(line)
+
+
+def take_stored(chat):
+    stored = [(message.topic, message.message) for room in chat.rooms.values() for message in room]
+    stored += [(f"@{message.topic}", message.message) for message in chat.directs]
+    stored += [("topic", text) for text in chat.about.values()]
+    for collection in (*chat.rooms.values(), chat.directs, chat.about):
+        collection.clear()
+    return stored
+
+
+@text_commands
+def test_generated_paste_arrives_whole_and_only_at_its_destination(command, gate, session, chat, control):
+    requests = []
+    chat.search = lambda _user, text, **_options: requests.append(("search", text)) or []
+    questions = 0
+    for seed in range(200):
+        generator = random.Random(seed)
+        pool = CODE_AND_PROSE + COMMAND_LIKE
+        lines = [
+            generator.choice(pool if command.name else CODE_AND_PROSE),
+            *generator.choices(pool, k=generator.randint(1, 6)),
+        ]
+        text = generator.choice(["\n", "\n\n", " \n"]).join(
+            generator.choice(["", "", "    ", "\t"]) + line for line in lines
+        )
+        enter(gate, session, prefix_of(command) + text.replace("\n", generator.choice(["\n", "\r\n"])))
+        if gate.question:
+            questions += 1
+            enter(gate, session, "not an answer")
+            assert take_stored(chat) + requests == [], seed
+            enter(gate, session, "1")
+        expected = f"* ana {text}" if command.name == "me" else text
+        # A command that isn't listed has a destination of its own, so nothing may reach these.
+        arrivals = [(DESTINATIONS[command.name], expected)] if command.name in DESTINATIONS else []
+        assert take_stored(chat) + requests == arrivals, seed
+        assert (control.asked, session.user) == ([], "ana"), seed
+        requests.clear()
+    assert 0 < questions < 200
+
+
+@text_commands
+@pytest.mark.parametrize("text", ["é" * 2100, "code\n/kill s1\n" * 400], ids=["one line", "with commands"])
+def test_oversized_paste_is_an_error_and_stays_in_the_editor(command, text, gate):
+    lines, notice, draft = gate.take(prefix_of(command) + text)
+    assert (lines, draft) == ((), prefix_of(command) + text)
+    assert "4096" in notice.replace(",", "")
+
+
+@pytest.mark.parametrize(
+    ("text", "kind"),
+    [
+        ("/kill s3\n\n  /why coordinator\n", "list"),
+        ("/login ana\n/join geral\noi", "list"),
+        ("/mesage bia secret\n/kill s1\nmore", "single"),
+        ("/kill s1\n/status\nwhy does this fail?", "ambiguous"),
+        ("oi\n/message bia secret", "ambiguous"),
+        ("/join geral\n/message bia one\ntwo", "ambiguous"),
+    ],
+)
+def test_only_a_clear_list_runs_without_a_question(text, kind):
+    assert kind_of(text) == kind
+
+
+def test_list_keeps_the_lines_of_a_direct_message_together(gate, session, chat):
+    enter(gate, session, "oi\n/message bia one\n  two")
+    enter(gate, session, "2")
+    assert take_stored(chat) == [("geral", "oi"), ("@bia", "one\n  two")]
+
+
+def test_cancelled_paste_returns_to_the_editor(gate):
+    gate.take("oi\n/quit")
+    lines, _notice, draft = gate.take("não")
+    assert (lines, draft, gate.question) == ((), "oi\n/quit", "")
+
+
+@pytest.mark.parametrize(("user", "stored"), [("bia", [("@bia", "secret")]), ("servers", [])])
+def test_pasted_message_is_sent_only_if_its_join_worked(user, stored, gate, session, chat):
+    enter(gate, session, f"/join @{user}\n/users\nsecret")
+    assert take_stored(chat) == stored
+
+
+@pytest.mark.parametrize("line", ["message bia oi", "\\msg bia oi", "x/message bia oi", ";mensagem Rui Lima oi"])
+def test_direct_message_with_a_mistyped_slash_is_published_only_after_a_yes(line, gate, session, chat):
+    enter(gate, session, line)
+    assert take_stored(chat) == []
+    enter(gate, session, "yes")
+    assert take_stored(chat) == [("geral", line)]
+
+
+@pytest.mark.parametrize("line", ["// comment", "/// doc", "/* comment */", "mensagem chegou aqui"])
+def test_single_line_of_code_or_prose_is_unchanged(line, gate, session, chat):
+    enter(gate, session, line)
+    assert take_stored(chat) == [("geral", line)]
+
+
+@pytest.mark.parametrize("line", ["/message bia", "/join @servers"])
+def test_text_after_a_failed_direct_chat_is_published_only_after_a_yes(line, gate, session, chat):
+    enter(gate, session, line)
+    enter(gate, session, "secret")
+    assert take_stored(chat) == []
+    enter(gate, session, "yes")
+    enter(gate, session, "oi")
+    assert take_stored(chat) == [("geral", "secret"), ("geral", "oi")]
