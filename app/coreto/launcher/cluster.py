@@ -1,11 +1,11 @@
-"""A whole cluster on one computer: its data folder, its control endpoint, and the parts that run its roles.
+"""A whole cluster on one computer: its data folder, its control endpoint, and the components that run its roles.
 
-`Cluster` only connects these parts (docs/design/architecture.md §5). The configuration of a running cluster changes in
-only one way. A part, such as `OwnNetwork` after the computer got a new address, returns a new `ClusterDescription`.
-`_switch_to` gives it to the supervisor, which makes the roles match it.
+`Cluster` only wires these components together (docs/design/architecture.md §5). There is one way to reconfigure a
+running cluster: a component returns a new `ClusterDescription`, as `OwnNetwork` does after an IP address change.
+`_switch_to` passes it to the supervisor, which reconciles the roles with it.
 
-After the start, only the *control thread* (`ControlWorker`) changes the cluster. It answers the requests to the control
-endpoint, runs the jobs that other threads submit, and calls `_on_tick` at least once a second.
+After startup, only the *control thread* (`ControlWorker`) changes the cluster. It answers control requests, runs jobs
+submitted by other threads, and calls `_on_tick` at least once a second.
 """
 
 from __future__ import annotations
@@ -69,28 +69,28 @@ __all__ = ["Cluster", "ClusterOutputs", "StartError"]
 
 
 class ClusterPage(Protocol):
-    """The web interface. It is a protocol, because the package `page` is in a higher layer."""
+    """The web interface. This is a protocol because the `page` package is in a higher layer."""
 
     address: str
-    """The URL for the user who runs the cluster, with its access key; empty until the page is served."""
+    """The owner's URL, including the access key; empty until the web server has started."""
 
     def offer(self, *, share: bool, lesson: str = "") -> dict[str, Any]:
-        """Open the page in the browser or, with `share`, make it available to phones. Return its addresses, or raise
-        `RequestRefusedError`."""
+        """Open the web interface in the browser or, with `share`, make it available to phones. Return its URLs, or
+        raise `RequestRefusedError`."""
 
 
 class ClusterOutputs(NamedTuple):
     """Where a cluster sends its notices, its events and its failures."""
 
     notify: Callable[[str], None]
-    """Shows a sentence to the user."""
+    """Shows a message to the user."""
     sink: Sink = nowhere
     page: ClusterPage | None = None
     watch: Callable[[Sink, EventRing, Path], Sink] = lambda sink, ring, folder: sink
-    """Wraps `sink`; it also gets the latest events and the data folder. `coreto up` uses this to check the invariants
-    of the protocol on each event, and to save the latest events when one is violated."""
+    """Wraps `sink`, given the recent events and the data folder. `coreto up` uses this to check the protocol's
+    invariants on each event, and to save the recent events if one is violated."""
     on_failure: Callable[[ThreadError], object] = escalate
-    """Called in a thread that has died and cannot be restarted. Another thread must then stop the cluster."""
+    """Called from a thread that has crashed and can't be restarted. Another thread must then stop the cluster."""
 
 
 class Cluster:
@@ -107,7 +107,7 @@ class Cluster:
         self.ring = EventRing()
         """The latest events."""
         self._page = outputs.page
-        # A server of this folder *rests* if it is not run, because its vote went to another machine.
+        # A local server *rests* (isn't run) once its vote has moved to another machine.
         self._resting_servers = RestingServers(self.context)
         sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting_servers.on_event)
         self._events = ClusterEvents(self.ring, sink, outputs.notify)
@@ -124,7 +124,7 @@ class Cluster:
         self._stream: LogStream | None = None
         self._nats_servers: dict[str, NatsServer] = {}
         self._stop_token = CancelToken(_stopped_error)
-        """Cancelled by `stop`. That frees the control thread, if it waits for a role."""
+        """Cancelled by `stop`, to unblock the control thread if it is waiting for a role."""
         self._supervisor = Supervisor(
             replace(description, data=self.folder.path),
             partial(self._make_runner, has_processes=description.processes),
@@ -138,7 +138,7 @@ class Cluster:
         self._network = OwnNetwork(description.addresses, self.folder.path, self._events.note)
         self.bots = BotPool(lambda: Client(self.broker, context=self.context), outputs.notify, outputs.on_failure)
         self._voters_elsewhere: tuple[str, ...] = ()
-        """The voters that were not in this folder at the start."""
+        """The voters that weren't in this folder at startup."""
         self._next_trim_at = time.monotonic() + TRIM_SECONDS
         """When unused memory is next returned to the system."""
 
@@ -152,7 +152,7 @@ class Cluster:
     # Starting, changing and stopping.
 
     def take_folder(self) -> bool:
-        """Lock the data folder; return False if a running cluster uses it."""
+        """Lock the data folder; return False if a running cluster is using it."""
         has_lock = self.folder.take()
         if has_lock:
             # Write this machine's name beside the lock, for other machines that share the folder.
@@ -160,9 +160,8 @@ class Cluster:
         return has_lock
 
     def start(self, *tokens: CancelToken, waits_for_lab: bool = True) -> None:
-        """Start every role, and wait until users can log in. If `waits_for_lab` is false, do not wait for voters on
-        other machines. `tokens` cancel the waits; the steps before them, such as an upgrade of the files, always run to
-        their end."""
+        """Start every role, and wait until users can log in. If `waits_for_lab` is false, don't wait for remote voters.
+        `tokens` cancel only the waits; earlier steps, such as a file upgrade, always run to completion."""
         description = self._read_folder(self.description)
         description = self._resting_servers.read(description)
         description = self._other_machines.prepare(description)
@@ -171,12 +170,12 @@ class Cluster:
         self._after_roles_changed(description)
         self._control.start()  # from here on, only that thread changes anything
         run_cancellable(partial(self._wait_until_ready, waits_for_lab=waits_for_lab), *tokens)
-        # Write the file in which other programs find the control endpoint.
+        # Write the file that tells other programs where the control endpoint is.
         self._control.announce()
 
     def _wait_until_ready(self, *, waits_for_lab: bool) -> None:
-        """Wait until users can log in. If voters on other machines are still missing after `AWAITED_SECONDS`, show
-        their names, and go on waiting only if `waits_for_lab` is true."""
+        """Wait until users can log in. If remote voters are still missing after `AWAITED_SECONDS`, show their names,
+        and keep waiting only if `waits_for_lab` is true."""
         is_awaiting = False
         if self._voters_elsewhere:
             is_awaiting = not wait_for_event(self._events.ready, AWAITED_SECONDS)
@@ -191,29 +190,29 @@ class Cluster:
         self._control.submit(lambda: self._switch_or_notify(transform(self.description)))
 
     def record_messages(self) -> None:
-        """From now on, let the roles record their messages too."""
+        """Make the roles record their messages from now on."""
         self.change(lambda description: replace(description, detailed=True))
 
     def record_heartbeats(self) -> None:
-        """Let the roles record their heartbeats too, for a while. May be called often, and from any thread."""
+        """Make the roles record their heartbeats for a while. May be called often, and from any thread."""
         if not self._supervisor.records_heartbeats:
             self._control.submit(self._supervisor.record_heartbeats)
 
     def stop(self) -> None:
         """Stop every role and release the data folder."""
         self._stop_token.cancel()
-        self._control.stop()  # first, so that it restarts no role
+        self._control.stop()  # first, so that it doesn't restart any role
         self._control.join()
         self.bots.close()
         self._other_machines.stop()
         all_roles_stopped = self._supervisor.stop()
         if self._stream is not None:
             self._stream.close()
-        self._control.join()  # it may have waited for a role that is stopped now
+        self._control.join()  # it may have been waiting for a role that has just stopped
         self._other_machines.close()
         end_context(self.context)
         if not all_roles_stopped:
-            return  # a role still writes to the folder, so keep the lock until this process exits
+            return  # a role is still writing to the folder, so keep the lock until this process exits
         self.folder.release()
         if self._temporary_folder is not None:
             self._temporary_folder.cleanup()
@@ -243,19 +242,18 @@ class Cluster:
         return self._stream.urls
 
     def _switch_to(self, new_description: ClusterDescription) -> None:
-        """Make everything match a description. If that fails, go back to the former one and raise
-        `RequestRefusedError`."""
+        """Apply a new description. If that fails, roll back to the previous one and raise `RequestRefusedError`."""
         former_description = self.description
         if new_description == former_description:
             return
-        if new_description.successor:  # another machine has taken over; this one runs no broker for the bots
+        if new_description.successor:  # another machine has taken over, so the bots have no local broker
             self.bots.resize(0, ())
         try:
             self._apply(new_description)
-        except Exception as error:  # of any kind: the roles must not stay half changed
+        except Exception as error:  # any error: the roles must not be left half reconfigured
             if isinstance(error, AddressError):
                 error.flag = "--base-port"  # `coreto up` has no flag for a single role's address
-            with contextlib.suppress(ExplainedError):  # the former address may be gone
+            with contextlib.suppress(ExplainedError):  # the previous address may be gone
                 self._apply(former_description)
             raise RequestRefusedError("not_opened", reason=str(explain(error))) from None
 
@@ -277,7 +275,7 @@ class Cluster:
         self._other_machines.follow(description)
         self._network.follow(description.addresses)
 
-    # What the cluster is like now. Any thread may ask.
+    # The cluster's current state. Safe to read from any thread.
 
     @property
     def description(self) -> ClusterDescription:
@@ -315,8 +313,8 @@ class Cluster:
         )
 
     def info(self) -> dict[str, Any]:
-        """Return the addresses of this cluster, and the process id of each role that is a process. The addresses are
-        those for other machines. In a lab, the key `near` also has those for clients on this computer."""
+        """Return the cluster's public addresses, and the PID of each role that runs as a process. In a lab, the `near`
+        key has the addresses for local clients."""
         cluster = self.description
         advertised = cluster.addresses.advertised
         info: dict[str, Any] = {
@@ -344,16 +342,15 @@ class Cluster:
         return info
 
     def _awaited_voters(self) -> tuple[str, ...]:
-        """Return the voters on other machines that the start still waits for."""
-        if self._events.ready.is_set() or self.description.seeds:  # with seeds, this start took over a running lab
+        """Return the remote voters that startup is still waiting for."""
+        if self._events.ready.is_set() or self.description.seeds:  # seeds mean that we took over a running lab
             return ()
         return tuple(name for name in self._voters_elsewhere if name not in self._supervisor.snapshot.joined)
 
     # The control thread.
 
     def _on_tick(self, now: float) -> None:
-        """Do the regular checks: has this computer a new address, has another machine taken over, should a server
-        rest?"""
+        """Run the periodic checks for a new IP address, a takeover, and servers that should rest."""
         self._supervisor.publish()
         if now >= self._next_trim_at:
             self._next_trim_at = now + TRIM_SECONDS
@@ -364,8 +361,8 @@ class Cluster:
         self._other_machines.retry_journal()
 
     def _restart(self, request: Restart) -> dict[str, Any]:
-        """Restart a role, or start a resting server. With `blank_disk`, the server's data is first copied and then
-        deleted, and the reply's `set_aside` is the folder of the latest copy."""
+        """Restart a role, or start a resting server. With `blank_disk`, the server's data is backed up and then
+        deleted; the reply's `set_aside` is the folder with the latest backup."""
         from coreto.launcher.offline.set_aside import copies_by_number
 
         is_resting = request.name in self.description.resting

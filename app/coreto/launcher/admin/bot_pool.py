@@ -1,4 +1,4 @@
-"""The bots that run inside a cluster's own process: those of `coreto up --bots` and of /bots."""
+"""The bots that run in the cluster's own process, for `coreto up --bots` and /bots."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from coreto.texts import _
 BOT_RATE = 1.0
 """Messages per second from each bot."""
 RETRY_SECONDS = 1.0
-"""Seconds between two attempts of a bot to log in."""
+"""Seconds between a bot's login attempts."""
 OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown", "overloaded")
-"""The codes of errors after which a bot tries to log in again."""
+"""The error codes after which a bot retries its login."""
 
 
 class _RunningBot(NamedTuple):
@@ -42,22 +42,22 @@ class BotPool:
         notify: Callable[[str], None],
         on_failure: Callable[[ThreadError], object],
     ) -> None:
-        """`notify` tells the user why a bot has stopped by itself."""
+        """`notify` tells the user why a bot stopped unexpectedly."""
         self._new_client = new_client
         self._notify = notify
         self._threads = ThreadGroup(on_failure)
         self._lock = threading.RLock()
         self._running: dict[str, _RunningBot] = {}
         self._idle_names: list[str] = []
-        """The names of stopped bots. New bots take them first, so that the list of users does not grow."""
+        """The names of stopped bots. New bots reuse them, so that the user list doesn't grow."""
 
     def names(self) -> list[str]:
-        """Return the names of the running bots, the oldest first."""
+        """Return the names of the running bots, oldest first."""
         with self._lock:
             return list(self._running)
 
     def failures(self) -> dict[str, str]:
-        """Return why the latest attempt of a bot has failed, by the bot's name."""
+        """Return the error from each failing bot's latest attempt, by name."""
         with self._lock:
             errors = {name: running_bot.bot.last_error for name, running_bot in self._running.items()}
         return {name: _reason_of(error, name) for name, error in errors.items() if error is not None}
@@ -87,7 +87,7 @@ class BotPool:
         self._threads.start(name, partial(self._run, running_bot), running_bot.stop)
 
     def _run(self, running_bot: _RunningBot) -> None:
-        """Run a bot until it is stopped. It starts again after an outage of the cluster; any other error ends it."""
+        """Run a bot until it is stopped. It restarts after a cluster outage; any other error ends it."""
         with running_bot.client:
             while not running_bot.stopped.is_set():
                 try:

@@ -34,9 +34,9 @@ from coreto.store.files import write_whole
 from coreto.wire.codec import MALFORMED, typed_decoder
 
 DRAIN_MAX = 64
-"""Maximum requests that are read in one turn of the loop."""
+"""Maximum requests read per turn."""
 REPEAT_SECONDS = 60.0
-"""Seconds before the same failure of a job is reported again."""
+"""Seconds before the same job failure is reported again."""
 _WAKE = b"wake"
 
 
@@ -73,7 +73,7 @@ class ControlWorker(Worker):
 
     @property
     def port(self) -> int:
-        """The port that the system has chosen at the start."""
+        """The port that the OS assigned at startup."""
         return int(self._address.rpartition(":")[2])
 
     def submit(self, job: Callable[[], None]) -> None:
@@ -83,11 +83,11 @@ class ControlWorker(Worker):
         self.send_command(_WAKE)
 
     def deadline(self, now: float) -> float:
-        """Return when the next turn is due: at once, if jobs are waiting."""
+        """Return when the next turn is due: immediately, if jobs are waiting."""
         return now if self._jobs else super().deadline(now)
 
     def open(self) -> None:
-        """Bind to a port that the system chooses."""
+        """Bind to a port assigned by the OS."""
         socket = bound_socket(self._context, zmq.ROUTER, ["tcp://127.0.0.1:*"], "--data", guard=self.guard)
         self._socket = self.listen(socket)
         self._address = self._socket.get_string(zmq.LAST_ENDPOINT)
@@ -113,13 +113,13 @@ class ControlWorker(Worker):
 
     def close(self) -> None:
         """Delete the file with the address and the token."""
-        with suppress(OSError):  # clients also cope with the file that a killed cluster leaves
+        with suppress(OSError):  # clients can handle a stale file, since a killed cluster leaves one too
             self._control_file.unlink(missing_ok=True)
 
     def _run_job(self, job: Callable[[], None]) -> None:
         try:
             job()
-        except Exception as error:  # of any kind: the cluster needs this thread
+        except Exception as error:  # any error: the cluster needs this thread
             now = time.monotonic()
             self._reported_at = {
                 error_text: reported_at
@@ -139,5 +139,5 @@ class ControlWorker(Worker):
             return self._handle_request(request)
         except RequestRefusedError as refusal:
             return {"error": refusal.code, "fields": refusal.fields}
-        except Exception as error:  # of any kind: only this request fails
+        except Exception as error:  # any error: only this request fails
             return {"error": "failed", "fields": {"reason": str(explain(error))}}

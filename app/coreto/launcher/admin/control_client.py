@@ -40,13 +40,12 @@ from coreto.net.sockets import AddressError, connected_socket, end_context, make
 from coreto.texts import N_, _
 
 INFO_TIMEOUT_MS = 3000
-"""Maximum wait for the addresses of a running cluster, in milliseconds."""
+"""Timeout for fetching a running cluster's addresses."""
 RETRY_SECONDS = 0.1
-"""Seconds between two requests to a cluster that is still starting, or whose roles have not confirmed a command."""
+"""The polling interval while a cluster is starting, or its roles have yet to confirm a command."""
 RESULT_TIMEOUT_MS = 45_000
-"""Maximum wait for the result of a request, in milliseconds."""
 CONFIRMATION_SECONDS = 15.0
-"""Maximum further wait until the roles have confirmed a command, if the reply says that some have not."""
+"""How much longer to wait for roles that the reply lists as unconfirmed."""
 
 PAGE_CLOSED = N_("The page has crashed too often, so it stays closed until you restart Coreto.")
 
@@ -124,8 +123,8 @@ class JournalClient(ABC):
     def ask(self, request: ControlRequest) -> dict[str, Any]:
         """Send a request and return the reply; raise `RefusedError` with an explanation if it is refused.
 
-        A fault is in force when this returns. If a role does not confirm it in time, raise `TimedOutError` with the
-        code `unconfirmed`; the fault may then still take effect.
+        A fault is active by the time this returns. If a role doesn't confirm it in time, raise `TimedOutError` with the
+        code `unconfirmed`; the fault may still take effect later.
         """
         reply = self._exchange(request, RESULT_TIMEOUT_MS)
         code = reply.get("error")
@@ -144,7 +143,7 @@ class JournalClient(ABC):
                     code=code,
                 )
             )
-        # A fault between the clients and a role to which they have no link gets advice of its own.
+        # A fault between the clients and a role that they never connect to gets a more specific error.
         if code == "no_link" and CLIENTS in (fields["source"], fields["target"]):
             name = fields["target"] if fields["source"] == CLIENTS else fields["source"]
             raise RefusedError(_(_NO_CLIENT_LINK, name=name), code)
@@ -193,7 +192,7 @@ class RemoteJournalClient(JournalClient):
         """Send a request without a token. `wait_ms` is ignored: the limit is always `INFO_TIMEOUT_MS`."""
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
-            # Try a plain connection first, to fail at once if nothing listens. ZeroMQ would keep trying.
+            # Try a plain TCP connection first, to fail fast if nothing is listening. ZeroMQ would keep retrying.
             socket.create_connection((host, int(port)), INFO_TIMEOUT_MS / 1000).close()
             return exchange(self._address, {}, request, INFO_TIMEOUT_MS)
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
@@ -207,7 +206,7 @@ class RemoteJournalClient(JournalClient):
 
 
 class ControlClient(JournalClient):
-    """Sends requests to the cluster of a data folder; every method may raise `ClientError`."""
+    """Sends requests to the cluster that is using a data folder; every method may raise `ClientError`."""
 
     def __init__(self, file: Path) -> None:
         self._control_file = file
@@ -221,7 +220,7 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def key(self) -> ClusterKey | None:
-        """Return the key that the cluster requires now, or None while only this computer can reach it."""
+        """Return the cluster's current key, or None if the cluster is local only."""
         info = self.info()
         # The broker's address is not enough: with --advertise, an open cluster may give a loopback address.
         has_key = "near" in info or is_network_address(info["broker"])
@@ -244,12 +243,12 @@ class ControlClient(JournalClient):
         return msgspec.convert(self.ask(OpenToNetwork(host, terminals)), NetworkAccess)
 
     def wake(self, name: str) -> None:
-        """Start a server of the folder if it rests: it was stopped because its vote went to another machine."""
+        """Start a local server if it is resting (stopped because its vote moved to another machine)."""
         if name in self.info().get("resting", ()):
             self.ask(Restart(name))
 
     def refuse_resting(self, name: str) -> None:
-        """Raise `RefusedError` if the server that the user wants to remove from the voters rests: it has no vote."""
+        """Raise `RefusedError` if the server to be removed from the voters is resting, and so has no vote."""
         if name in self.info().get("resting", ()):
             message = _("{name} has no vote, and has stopped. To bring it back, type /promote {name}.", name=name)
             raise RefusedError(message, "refused")
@@ -267,7 +266,7 @@ class ControlClient(JournalClient):
                 info = self.info()
                 if info["ready"] or not is_ready:
                     return info
-                # `open` without arguments changes nothing; it only returns the voters that the start waits for.
+                # Without arguments, `open` changes nothing; it only reports which voters are still missing.
                 raise UnreachableError(awaited_voters_notice(self.open().awaited), "silence")
             except UnreachableError:
                 if time.monotonic() >= deadline:
@@ -275,8 +274,8 @@ class ControlClient(JournalClient):
             cancellation.sleep(RETRY_SECONDS)
 
     def is_running(self) -> bool:
-        """Whether a cluster uses the folder. This is true even if the cluster does not answer."""
-        from coreto.launcher.data.folder import DataFolder  # it loads the stores, which no request needs
+        """Whether a cluster is using the folder, even if it isn't responding."""
+        from coreto.launcher.data.folder import DataFolder  # lazy: it imports the stores, which requests don't need
 
         return DataFolder(self._control_file.parent).is_in_use()
 
@@ -301,7 +300,7 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
-        """Return the error that fits: another machine uses the folder, its cluster is silent, or no cluster runs."""
+        """Explain the silence: another machine is using the folder, the cluster is unresponsive, or none is running."""
         from coreto.launcher.data.folder import DataFolder, in_use_elsewhere_message  # as in `is_running`
 
         if machine := DataFolder(self._control_file.parent).in_use_elsewhere():

@@ -1,20 +1,19 @@
 """Injects faults into the roles of a running cluster, and records them.
 
-The injector runs in the thread that also supervises the roles, so no role is restarted while it is being killed.
+The injector shares the supervisor's thread, so a role is never restarted while it is being killed.
 
 A *role fault* affects one role: it is killed or paused, or its disk or clock misbehaves. A *link fault* affects the
-messages from one role to another. The roles apply most faults themselves, on a command. The injector remembers the
-active ones, so that a restarted role gets them again.
+messages from one role to another. Roles apply most faults themselves when they receive a command. The injector
+remembers the active faults, and reapplies them to a restarted role.
 
-A request is done only when its fault is in force. Roles carry out their commands in order, so that is found out in
-these steps:
+A request is complete only once its fault is active. Roles execute commands in order, so the injector can check that:
 
-1. After the commands, the injector sends each running role a `Mark` with a new number.
+1. After the commands, it sends each running role a `Mark` with a new number.
 2. A role confirms the mark when it reaches it (`on_mark`). The injector waits up to `COMMAND_TIMEOUT` for that.
-3. A role that the fault affects, and that has not confirmed yet, is *lagging*; it may be writing to a slow disk, for
-   example. The reply lists it as `unconfirmed`, and the client goes on waiting, so that this thread stays free.
+3. An affected role that hasn't confirmed by then is *lagging*, perhaps because of a slow disk. The reply lists it as
+   `unconfirmed`, and the client takes over the waiting, so that this thread isn't blocked.
 
-Each class of fault (see `faults.roles`) calls back the methods that it needs, such as `kill` or `send_fault`.
+Each fault class (see `faults.roles`) calls the injector methods that it needs, such as `kill` or `send_fault`.
 """
 
 from __future__ import annotations
@@ -37,13 +36,13 @@ from coreto.net import role_commands
 from coreto.texts import ExplainedError, _
 
 FAULTS_MAX = 256
-"""Maximum active network faults: faults that affect the messages between roles."""
+"""Maximum number of active network faults."""
 COMMAND_TIMEOUT = 2.0
-"""Maximum seconds for which the injector itself waits until a command has been carried out."""
+"""Maximum seconds that the injector itself waits for a command to be executed."""
 HOLD_SECONDS = 3 * COMMAND_TIMEOUT
-"""Maximum seconds for which clock synchronization is held back while one request makes several clocks jump."""
+"""How long clock synchronization may be suspended while one request skews several clocks."""
 CLIENTS = "clients"
-"""The name that stands for all clients of the broker, as one end of a link."""
+"""Refers to all of the broker's clients, as one end of a link."""
 LinkFaultsByKey = dict[tuple[str, str, str, str], AnyLinkFault]
 """Network faults, by their keys (see `_key_of`)."""
 
@@ -97,19 +96,19 @@ class FaultInjector:
         self._states: dict[str, RunState] = {}
         """The state of each role, by name. A role without an entry counts as running."""
         self._role_faults: dict[str, dict[str, AnyRoleFault]] = {}
-        """The active faults, by the name of the role and the code of the fault."""
+        """The active faults, by role name and fault code."""
         self._injected_at: dict[tuple[str, str], float] = {}
         """When each of them was last injected, in monotonic seconds."""
         self._latest_mark = 0
         self._confirmed_marks: dict[str, int] = {}
         """The number of the latest `Mark` that each role has confirmed (see `_wait_for`)."""
         self._awaited_marks: dict[str, int] = {}
-        """The mark that each role must confirm before its state and its faults are as requested."""
+        """The mark that each role must confirm before its requested state and faults count as applied."""
         self._marks_changed = threading.Condition()
         self._link_faults: LinkFaultsByKey = {}
 
     def handle(self, request: ControlRequest) -> dict[str, Any]:
-        """Carry out a request and return the reply; raise `RequestRefusedError` if that is impossible."""
+        """Execute a request and return the reply, or raise `RequestRefusedError`."""
         former_links = self._link_faults
         match request:
             case InForce():
@@ -139,10 +138,9 @@ class FaultInjector:
         return {"done": False, "unconfirmed": unconfirmed} if unconfirmed else {"done": True}
 
     def on_mark(self, name: str, number: int) -> None:
-        """Record that a role has carried out all commands up to the `Mark` with this number. May be called from any
-        thread."""
+        """Record that a role has executed all commands up to this `Mark`. May be called from any thread."""
         with self._marks_changed:
-            # A joined server may still confirm a mark of the launcher that ran before this one.
+            # A joined server may still confirm a mark from the previous launcher.
             if self._confirmed_marks.get(name, 0) < number <= self._latest_mark:
                 self._confirmed_marks[name] = number
             self._marks_changed.notify_all()
@@ -156,7 +154,7 @@ class FaultInjector:
         for name in names:
             faults = self._role_faults.get(name, {})
             for code, fault in list(faults.items()):
-                # Equal times prove no order: on Windows this clock moves in steps of 16 ms.
+                # Equal times say nothing about the order: on Windows, this clock has a resolution of 16 ms.
                 if fault.ends_with_comparison and self._injected_at[name, code] < round_started_at:
                     faults.pop(code, None)
 
@@ -202,9 +200,9 @@ class FaultInjector:
     def classify_exit(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
         """Return why a role stopped, and update its state.
 
-        - `killed`: a request has killed or stopped it.
-        - `cut`: a fault that was waiting for its moment has ended it, as after `/kill s3 --at after-persist`.
-        - `given up`: it counted as down already, as after a failed start.
+        - `killed`: a request killed or stopped it.
+        - `cut`: a deferred fault ended it, as after `/kill s3 --at after-persist`.
+        - `given up`: it was already considered down, as after a failed start.
         - `crashed`: none of these.
         """
         former_state = self.state(name)
@@ -226,7 +224,7 @@ class FaultInjector:
             self._roles[name].send_command(role_commands.encode_command(fault))
 
     def forget(self, name: str) -> None:
-        """Drop the state and the faults of a role that the cluster does not have any more."""
+        """Drop the state and faults of a role that was removed from the cluster."""
         self._states.pop(name, None)
         self._awaited_marks.pop(name, None)
         self._role_faults.pop(name, None)
@@ -248,7 +246,7 @@ class FaultInjector:
         faults = self._role_faults.setdefault(fault.name, {})
         code = fault.code()
         self._injected_at[fault.name, code] = time.monotonic()
-        # A new fault replaces the active one with its code, except that jumps of a clock add up.
+        # A new fault replaces an active one with the same code, except that clock jumps add up.
         combined_fault = fault.added_to(faults[code]) if code in faults else fault
         # The request only ends the fault, as `/drift s1 0ppm` does.
         if combined_fault.is_undo:
@@ -309,7 +307,7 @@ class FaultInjector:
         self._states[name] = "running"
 
     def _inject_role_faults(self, faults: list[RoleFault]) -> None:
-        """Inject all of these faults or none, and wait until they are in force."""
+        """Inject either all of these faults or none, and wait until they are active."""
         for fault in faults:
             self._check_applicable(fault)
         # If the clocks were compared between two of these jumps, the first would be corrected before the last happens.
@@ -323,7 +321,7 @@ class FaultInjector:
 
     @contextmanager
     def _between_clock_rounds(self) -> Iterator[None]:
-        """Within the block, no server begins a comparison of the clocks."""
+        """Suspend clock synchronization for the duration of the block."""
         self._send_to_servers(role_commands.HoldClockRounds(HOLD_SECONDS))
         self._wait_for_roles()
         try:
@@ -390,7 +388,7 @@ class FaultInjector:
         return possible_faults
 
     def _check_role_names(self, names: set[str]) -> None:
-        """Raise `RequestRefusedError` if one of the names is not that of a role."""
+        """Raise `RequestRefusedError` if any name doesn't belong to a role."""
         for name in names - {CLIENTS}:
             self._role_named(name)
 
@@ -413,7 +411,7 @@ class FaultInjector:
         return FaultsInForce(tuple(roles), tuple(self._link_faults.values()), lagging=lagging)
 
     def _role_state(self, name: str, *, is_lagging: bool) -> RoleState:
-        """A role that has not confirmed its pause or its end yet is reported as running."""
+        """A role is reported as running until it has confirmed its pause or exited."""
         state, faults = self.state(name), tuple(self._faults_of(name))
         if is_lagging and state != "running":
             return RoleState(name, "running", faults, requested_state=state)
@@ -433,6 +431,6 @@ class FaultInjector:
 
 
 def _key_of(fault: AnyLinkFault) -> tuple[str, str, str, str]:
-    """Return the key of a fault; a new fault replaces the active one with the same key. `code()` is the sort of
-    fault, and `kind` that of the messages that it affects, or empty for all."""
+    """Return a fault's key; a new fault replaces an active one with the same key. `code()` is the fault type, and
+    `kind` is the affected message type, or empty for all."""
     return fault.source, fault.target, fault.code(), fault.kind

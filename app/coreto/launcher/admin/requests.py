@@ -1,7 +1,7 @@
-"""The requests to the control endpoint of a running cluster, and the replies that have a type.
+"""The control endpoint's requests and typed replies.
 
-`ControlClient` sends them, and `Cluster` answers them. The docstring of a request says what it asks for. The requests
-that inject faults are in the package `faults`.
+`ControlClient` sends the requests, and `Cluster` answers them. Each docstring describes what its request asks for.
+Fault injection requests are in the `faults` package.
 """
 
 from __future__ import annotations
@@ -38,12 +38,11 @@ class Events(ControlRequest, frozen=True, tag="events"):
 
 
 class ShowPage(ControlRequest, frozen=True, tag="page"):
-    """Open the page of the cluster in the browser or, if `share` is true, make it available to phones. Return the
-    addresses of the page."""
+    """Open the web interface in the browser or, if `share` is true, make it available to phones. Return its URLs."""
 
     share: bool = False
     lesson: str = ""
-    """The lesson with which the page opens, or an empty string."""
+    """The lesson to open first, or an empty string."""
 
 
 class OpenToNetwork(ControlRequest, frozen=True, tag="open"):
@@ -51,7 +50,7 @@ class OpenToNetwork(ControlRequest, frozen=True, tag="open"):
     changes nothing."""
 
     host: str = ""
-    """The address of this computer that invitations show from now on."""
+    """The local address to show in invitations from now on."""
     terminals: bool = False
     """Whether to open the roles' ports to the terminals and servers of other machines, as `--listen 0.0.0.0` does."""
 
@@ -65,7 +64,7 @@ class Bots(ControlRequest, frozen=True, tag="bots"):
 
 
 class Endpoints(msgspec.Struct, frozen=True):
-    """Where clients on the cluster's own computer reach it."""
+    """The cluster's addresses for local clients."""
 
     broker: str
     proxy: str
@@ -78,16 +77,15 @@ class NetworkAccess(msgspec.Struct, frozen=True):
 
     is_open: bool
     host: str
-    """The address for invitations. While the cluster is not open, it is empty if this computer has no network."""
+    """The address for invitations. Empty if the cluster isn't open and this computer is offline."""
     base_port: int
     awaited: tuple[str, ...]
-    """The voters on other machines that the start still waits for; empty once users can log in."""
+    """The remote voters that startup is still waiting for; empty once users can log in."""
     successor: dict[str, str] = {}
     """Once another machine has replaced this one: the addresses of its roles (see `ServerList.roles`)."""
 
 
 EVENTS_PER_REPLY_MAX = 2_000
-"""Maximum events in one reply."""
 
 AnyRequest = Info | InForce | Events | ShowPage | OpenToNetwork | Bots | Inject | Heal | AnyRoleFault
 

@@ -43,10 +43,10 @@ If the cluster has a key, servers reach the reference, the journal and each othe
 and requires the key (see `net.security`).
 """
 VIEWS: dict[Format, int] = {"text": 13, "json": 14, "msgpack": 15}
-"""Offsets of the views, by the format in which each repeats the publications: text on port 5568, JSON on 5569. If port
-5558 uses a dialect, the publications in Coreto's own format (`msgpack`) are on port 5570."""
+"""The port offset of each view, by the format in which it republishes: text on port 5568, JSON on 5569. If port 5558
+uses a dialect, publications in Coreto's own format (`msgpack`) move to port 5570."""
 PAGE = 25
-"""Offset of the page: port 5580."""
+"""The web interface's offset: port 5580."""
 NATS, NATS_INNER = 30, 35
 """Offsets of the NATS servers: ports 5585 to 5587 for clients, 5590 to 5592 between these servers."""
 FIRST_SERVER = 45
@@ -59,7 +59,7 @@ JOINED = range(FIRST_SERVER + SERVERS_MAX + 1, FIRST_SERVER + SERVERS_MAX + 11)
 SERVER_PORTS = range(FIRST_SERVER + 1, JOINED.stop)
 """Offsets at which a server usually listens."""
 BASE_PORT_MAX = 65535 - FIRST_SERVER - SERVERS_MAX
-"""The highest base port at which the last server of this computer still has a valid port."""
+"""The highest base port that still gives the last local server a valid port."""
 
 
 class Addresses(msgspec.Struct, frozen=True):
@@ -67,19 +67,19 @@ class Addresses(msgspec.Struct, frozen=True):
 
     transport: Transport
     host: str
-    """The address to which the ports are bound. With 0.0.0.0, they are bound on every interface."""
+    """The bind address; 0.0.0.0 means every interface."""
     base_port: int
     advertise: str = ""
-    """The advertised address that the user has set with `--advertise`; if empty, it is found automatically."""
+    """The value of `--advertise`. If it is empty, the address is detected automatically."""
     preferred: str = ""
-    """The address that the automatic search chooses, as long as this computer has it."""
+    """The address that automatic detection picks, as long as this computer has it."""
     with_loopback: bool = False
-    """Whether to listen on loopback besides `host`, so that clients on this computer stay connected when the computer
-    loses the address `host`."""
+    """Whether to listen on loopback as well as `host`, so that local clients stay connected if the computer loses that
+    address."""
 
     def bind(self, name: str, *offsets: int) -> list[str]:
-        """Return the addresses to which the role `name` binds; one for `inproc`, and TCP ports at these
-        `offsets` from the base port, as far as `transport` allows each."""
+        """Return a role's bind addresses: one for `inproc`, and a TCP port for each of the `offsets`. `transport`
+        determines which kinds are included."""
         addresses = []
         if self.transport != "tcp":
             addresses.append(f"inproc://{name}")
@@ -108,7 +108,7 @@ class Addresses(msgspec.Struct, frozen=True):
 
     @property
     def local_host(self) -> str:
-        """The address by which programs on this computer reach the roles."""
+        """The address that local programs use to reach the roles."""
         return LOOPBACK if self.host in EVERY_INTERFACE or self.with_loopback else self.host
 
     def advertised(self, name: str, offset: int) -> str:
@@ -117,7 +117,7 @@ class Addresses(msgspec.Struct, frozen=True):
 
     @property
     def advertised_host(self) -> str:
-        """The name or address by which other computers reach this one."""
+        """The hostname or address that other computers use to reach this one."""
         if self.advertise and self.is_open:
             return self.advertise
         return room_host(self.preferred) if self.host in EVERY_INTERFACE else self.host
@@ -125,13 +125,12 @@ class Addresses(msgspec.Struct, frozen=True):
     def room_address(self) -> RoomAddress:
         """Return the object that finds the next `advertised_host` when this computer's addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
-            # The ports are bound to this one address, so this computer's other networks are no fallback.
+            # The ports are bound to this one address, so we can't fall back on the computer's other networks.
             return RoomAddress(self.host, allows_fallback=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")
 
     def tcp(self, offset: int, host: str = "") -> str:
-        """Return the TCP address for an offset from the base port. If `host` is empty, use the host to which the ports
-        are bound."""
+        """Return the TCP address for an offset from the base port. `host` defaults to the bind address."""
         return f"tcp://{host or self.host}:{self.base_port + offset}"
 
 
@@ -179,7 +178,7 @@ def next_base_port(host: str, base: int) -> int:
 
 
 def joining_command(command: str, host: str, base_port: int, *flags: str) -> str:
-    """Return what somebody types on another machine to reach a cluster."""
+    """Return the command to type on another machine to connect to a cluster."""
     port_flags = () if base_port == BASE_PORT else ("--base-port", str(base_port))
     return " ".join(["coreto", command, "--host", host, *port_flags, *flags])
 

@@ -1,7 +1,7 @@
-"""Derives the configuration of every role from the description of a cluster. Nothing here reads a disk or a network.
+"""Derives every role's configuration from a cluster description, without any I/O.
 
-The *shared* roles exist once in a cluster: the reference, the proxy and the broker. If this machine has a successor,
-that one runs the shared roles, and the servers here connect to them.
+A cluster has one of each *shared* role: the reference, the proxy and the broker. If another machine has taken over, it
+runs the shared roles, and the local servers connect to them.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ from coreto.store.server import BootstrapRecord
 from coreto.wire.dialect import Dialect, Publications
 
 DIALECT_VIEW = "view-dialect"
-"""The name of the view that uses the proxy's default port, if publications are in another dialect of the protocol."""
+"""The name of the view that takes the proxy's default port when publications use another dialect."""
 
 
 def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
-    """Return the roles of a cluster by name, in the order of their start."""
+    """Return the cluster's roles by name, in startup order."""
     assert cluster.data is not None, "the start has chosen a folder"
     folder = DataFolder(cluster.data)
     shared_roles = [] if cluster.successor else [*_shared_roles(cluster, folder), *_view_configs(cluster)]
@@ -40,7 +40,7 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
 
 
 def endpoints(cluster: ClusterDescription) -> Endpoints:
-    """Return the addresses for clients on the cluster's own computer."""
+    """Return the addresses for local clients."""
     address = cluster.addresses.for_clients
     servers = {identity.name: address(*peer_port(identity)) for identity in cluster.running}
     return Endpoints(
@@ -49,7 +49,7 @@ def endpoints(cluster: ClusterDescription) -> Endpoints:
 
 
 def peer_port(identity: BootstrapRecord) -> tuple[str, int]:
-    """Return a server's name among the `inproc` addresses, and its offset from the base port."""
+    """Return a server's `inproc` name and its offset from the base port."""
     return f"peer/{identity.name}", ports.FIRST_SERVER + identity.rank
 
 
@@ -103,8 +103,8 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
             return cluster_addresses.tcp(offset, cluster.successor)
         return cluster_addresses.local(name, offset)
 
-    # Normally each server is given the addresses of the other servers in this folder. If this machine has been
-    # replaced, or has joined by a take-over, its servers ask the reference for their peers instead.
+    # Normally each server is given the other local servers' addresses. If this machine was replaced, or joined through
+    # a takeover, its servers ask the reference for their peers instead.
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
     peers = {}
     if not asks_reference:

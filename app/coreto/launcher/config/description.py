@@ -1,7 +1,7 @@
-"""What a cluster on one computer should look like (docs/design/architecture.md §5).
+"""The desired state of a cluster on one computer (docs/design/architecture.md §5).
 
-A description never changes. When the cluster is opened to other machines, gets a new IP address, or is taken over by
-another machine, the launcher makes a new description, and the supervisor makes the running roles match it.
+A description is immutable. When the cluster is opened to other machines, gets a new IP address or is taken over, the
+launcher creates a new description, and the supervisor reconciles the running roles with it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ EVERYWHERE = "0.0.0.0"
 
 
 class LabMembership(msgspec.Struct, frozen=True):
-    """This machine's part in a lab, as its data folder remembers it."""
+    """This machine's role in a lab, as stored in its data folder."""
 
     key: ClusterKey
     follow_command: Follow
@@ -42,7 +42,7 @@ class LabMembership(msgspec.Struct, frozen=True):
 
 
 class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything from which the roles of a cluster are built."""
+    """Everything needed to build a cluster's roles."""
 
     addresses: Addresses
     servers: int
@@ -50,13 +50,13 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     data: Path | None
     """The data folder, or None if the data is deleted when the cluster stops."""
     language: str
-    """The language of the sentences in replies."""
+    """The language of error messages in replies."""
     processes: bool = False
     """Whether each role is a process instead of a thread."""
     owner: OwnerSecret | None = None
-    """The owner's secret, by which the programs of this user recognise each other on loopback."""
+    """The secret that this user's programs use to authenticate each other on loopback."""
     views: tuple[Format, ...] = ("text",)
-    """The formats in which publications are also offered, each on a port of its own."""
+    """Additional publication formats, each on its own port."""
     with_foreign: bool = False
     """Whether external servers may also serve clients."""
     settings: Settings = DEFAULTS
@@ -69,16 +69,16 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     """The value of `--log`: the NATS servers that should store the log (see `LogStream.open`). If empty, an existing
     log stays where it is, and a new one is stored on the servers' own disks."""
     open_rate: float = CLIENT_RATE
-    """The limit of requests per second for each client that replaces `settings.client_rate` in `opened`."""
+    """The per-client limit, in requests per second, that replaces `settings.client_rate` in `opened`."""
     seeds: tuple[str, ...] = ()
     """After `--take-over`: the addresses of the lab's live servers, from which this machine finds the others."""
 
-    # The start adds these from the data folder.
+    # These are filled in from the data folder at startup.
 
     identities: tuple[BootstrapRecord, ...] = ()
     """The servers in the folder."""
     resting: tuple[str, ...] = ()
-    """The names of those that do not run, because their votes went to other machines (see `lab.resting_servers`)."""
+    """The servers that aren't run because their votes moved to other machines (see `lab.resting_servers`)."""
     stream: tuple[str, ...] = ()
     """The addresses of the NATS servers that store the log, if there are any."""
     lab: LabMembership | None = None
@@ -93,7 +93,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def running(self) -> tuple[BootstrapRecord, ...]:
-        """The servers of the folder that should run."""
+        """The local servers that should be running."""
         return tuple(identity for identity in self.identities if identity.name not in self.resting)
 
     @property
@@ -121,7 +121,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
         return ports.VIEWS["msgpack"] if self.is_translated else ports.XPUB
 
     def opened(self, host: str) -> Self:
-        """Return this cluster, open to other machines, which are told to use the address `host`."""
+        """Return a copy that is open to other machines and advertises `host`."""
         return replace(
             self,
             addresses=replace(self.addresses, host=EVERYWHERE, preferred=host),
@@ -129,8 +129,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     def moved(self, host: str) -> Self:
-        """Return this cluster, with `host` as the address for other machines. If it listened on a single network
-        address, it also listens on `host` instead."""
+        """Return a copy that advertises `host`. If the cluster was bound to a single network address, the copy is bound
+        to `host` instead."""
         has_one_network = self.addresses.is_open and self.addresses.host not in EVERY_INTERFACE
         listen_host = host if has_one_network else self.addresses.host
         return replace(self, addresses=replace(self.addresses, host=listen_host, preferred=host, advertise=""))

@@ -1,10 +1,9 @@
-"""Finds, checks and combines dialects: those that come with the program, and the user's files. `wire.dialect` applies
-them to messages.
+"""Finds, validates and combines built-in and user-defined dialects. `wire.dialect` applies them to messages.
 
-A *dialect* is a TOML file that translates between Coreto's messages and those of a project with other names for
-services, keys or statuses. It has the sections `requests`, `replies` and `publications`, and each has tables of entries
-`from = "to"`. For example, `entrar = "login"` in `[requests.services]` turns the project's service `entrar` into
-Coreto's `login`.
+A *dialect* is a TOML file that translates between Coreto's messages and those of a project that uses different names
+for services, keys or statuses. Its `requests`, `replies` and `publications` sections contain tables of `from = "to"`
+entries. For example, `entrar = "login"` in `[requests.services]` maps the project's `entrar` service to Coreto's
+`login`.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ _REPLY_KEYS = (
     "status", "description", "code", "rule", "fields", "users", "channels", "messages", "more", "created", "list",
     "name", "rank", "addr", "replica", "coordinator", "epoch", "election", "role", "servers",
 )  # fmt: skip
-"""The keys of replies, besides those of requests and publications."""
+"""The keys that replies use in addition to those of requests and publications."""
 _BUILT_IN_FOLDER = Path(__file__).parents[2] / "wire" / "dialects"
 
 
@@ -41,14 +40,14 @@ def dialect_names() -> list[str]:
 
 
 def dialect_text(name: str) -> str:
-    """Return the TOML source of a dialect that comes with the program."""
+    """Return the TOML source of a built-in dialect."""
     return (_BUILT_IN_FOLDER / (name + SUFFIX)).read_text("utf-8")
 
 
 def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
     """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used or, with `strict`, if
     one of its entries would never translate anything."""
-    # Most clusters have no dialect, and start faster without the reader.
+    # Imported lazily, since most clusters have no dialect.
     from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
 
     if name_or_path in dialect_names():
@@ -72,8 +71,8 @@ def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
 
 
 def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
-    """Return the services, keys and statuses that Coreto's own messages use, by the section and the table of a dialect
-    that translates them."""
+    """Return the services, keys and statuses in Coreto's own messages, by the dialect section and table that translates
+    them."""
     from coreto.wire.schema import ALIASES
 
     envelope_keys = {"service", "data", "timestamp", "clock", "id"}
@@ -98,12 +97,11 @@ def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
 
 
 def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
-    """Yield each entry that would never translate anything, because the word that should be Coreto's is one that Coreto
-    does not use."""
+    """Yield the entries that can never match, because their Coreto side names something that Coreto doesn't use."""
     for (section, table_name), coreto_words in _coreto_words().items():
         table = getattr(getattr(dialect, section), table_name)
         for left, right in table.items():
-            # Requests are translated into Coreto's words, and everything else out of them.
+            # Requests are translated to Coreto's names; everything else is translated from them.
             coreto_word, dialect_word = (right, left) if section == "requests" else (left, right)
             if coreto_word in coreto_words:
                 continue
@@ -116,7 +114,7 @@ def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
 
 
 def join_dialects(names_or_paths: Iterable[str], publications: str | None) -> Dialect | None:
-    """Combine several dialects and the format of publications into one dialect. Return None if it would not change any
+    """Merge several dialects and the publication format into one dialect. Return None if it wouldn't change any
     message."""
     layers = [find_dialect(name_or_path, strict=False) for name_or_path in names_or_paths]
     if publications is not None:
@@ -127,7 +125,7 @@ def join_dialects(names_or_paths: Iterable[str], publications: str | None) -> Di
 
 
 def about(dialect: Dialect, language: str) -> str:
-    """Return a dialect's description in `language`, or else in a language that it has."""
+    """Return a dialect's description in `language`, falling back on any available language."""
     if isinstance(dialect.about, str):
         return dialect.about
     return dialect.about.get(language) or next(iter(dialect.about.values()), "")

@@ -1,7 +1,7 @@
-"""The configuration of each kind of role: all that `role_builder` needs, whoever starts the role.
+"""The configuration for each kind of role: everything that `role_builder` needs, however the role is started.
 
-`coreto up` derives them from its description (see `cluster_roles`). A command that runs a single role, such as `coreto
-server`, derives one from its flags.
+`coreto up` derives the configurations from its description (see `cluster_roles`). A single-role command such as `coreto
+server` derives one from its flags.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ class _Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag
 
 
 class _AnsweringConfig(_Config, frozen=True, kw_only=True):
-    """The fields of the roles that answer requests."""
+    """Fields shared by the roles that answer requests."""
 
     language: str
-    """The language of the sentences in replies."""
+    """The language of error messages in replies."""
     settings: Settings = DEFAULTS
 
 
@@ -79,7 +79,7 @@ class ProxyConfig(_Config, frozen=True, kw_only=True, tag="proxy"):
 
 
 class ViewConfig(_Config, frozen=True, kw_only=True, tag="view"):
-    """A view sends the publications of the proxy at `proxy_sub` in another dialect, on its own port."""
+    """A view republishes messages from the proxy at `proxy_sub` in another dialect, on its own port."""
 
     binds: tuple[str, ...]
     proxy_sub: str
@@ -87,7 +87,7 @@ class ViewConfig(_Config, frozen=True, kw_only=True, tag="view"):
 
     @property
     def key(self) -> None:
-        """A view needs no cluster key: it subscribes to the proxy as any client can."""
+        """A view doesn't need the cluster key: it subscribes to the proxy like any client."""
 
 
 class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
@@ -100,7 +100,7 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
     has_launcher: bool = False
     """Whether a `coreto up` runs this server, or gets its reports."""
     expects_higher: bool = False
-    """Whether a server of a higher rank starts at the same time, so that the first election should wait for it."""
+    """Whether a higher-ranked server is starting at the same time, so the first election should wait for it."""
 
     @property
     def binds(self) -> tuple[str, ...]:
@@ -112,8 +112,8 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
 
     @property
     def votes_by_hand(self) -> bool:
-        """Whether only a person may change the voters. This is always so in an open cluster of `coreto up`, because a
-        student's laptop must not become a voter by joining."""
+        """Whether voters can only be changed manually. Always true for an open `coreto up` cluster, because a student's
+        laptop must not become a voter just by joining."""
         return self.settings.votes_by_hand or (self.has_launcher and self.key is not None)
 
 
@@ -145,8 +145,8 @@ def commands_between(old: RoleConfig, new: RoleConfig) -> list[ControlRequest] |
 
 
 def write_config(config: RoleConfig) -> bytes:
-    """Return a configuration as one line of JSON. It contains secrets: never pass it as an argument of a process."""
-    # Paths are written as the hexadecimal digits of their bytes, because a path need not be valid Unicode.
+    """Return a configuration as one line of JSON. It contains secrets, so never pass it on a command line."""
+    # Paths are hex-encoded, because they may not be valid Unicode.
     return msgspec.json.encode(config, enc_hook=lambda path: os.fsencode(path).hex())
 
 

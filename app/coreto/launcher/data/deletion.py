@@ -1,12 +1,12 @@
-"""The one place that deletes users' data: the files of servers and of the reference, keys, and what the prompt saved.
+"""The only module that deletes user data: server and reference files, keys, and the REPL's saved state.
 
 A data folder may also hold the user's own files, at any depth: a student's program may use `data/servers/` too. So:
 
-- No folder is deleted as a whole, except that of a NATS server. Only the files that `ownership` recognises as Coreto's
-  (its *own* files) are deleted, and then the folders that have become empty.
+- Folders are never deleted recursively, except a NATS server's. Only the files that `ownership` recognises as Coreto's
+  (its *own* files) are deleted, followed by any folders that are left empty.
 - If an unrecognised file has a name that Coreto needs, it is renamed with a number. For example, a `server.db` that is
   damaged beyond recognition becomes `server.1.db`.
-- A backup that the user has made is kept, although Coreto wrote its files.
+- Backups made by the user are kept, even though Coreto wrote their files.
 
 The caller decides whether a deletion is safe for the cluster (see `launcher.offline.set_aside`).
 
@@ -33,7 +33,7 @@ from coreto.store import reference, server
 from coreto.store.files import move, sync_directory
 
 SERVER_NAME = re.compile(r"s\d+")
-"""The name of a server of `coreto up`, and of its folder."""
+"""Matches the name of a `coreto up` server, which is also its folder's name."""
 
 _ROLE_FOLDERS = {server.FILE_NAME: re.compile(r"s\d+|server\.new"), reference.FILE_NAME: re.compile("reference")}
 """The names of the folders in which Coreto creates each database."""
@@ -65,15 +65,15 @@ def _ownership_of_files(folder: Path) -> Iterator[bool]:
 
 
 def _is_users_backup(folder: Path) -> bool:
-    """Whether the user has made this backup. `is_own_file` accepts a manifest only in the folders that Coreto creates
-    by itself, such as `before-upgrade-7`."""
+    """Whether the user made this backup. `is_own_file` accepts a manifest only in folders that Coreto creates
+    automatically, such as `before-upgrade-7`."""
     manifest = folder / "backup.json"
     return manifest.is_file() and (folder / "servers").is_dir() and not is_own_file(manifest)
 
 
 def _is_linked_server(link: Path) -> bool:
-    """Whether a symbolic link stands for the folder of a server, which the user may keep on another disk. It must have
-    a server's name, and lead to Coreto's database, an empty folder or nothing. No other link is followed or deleted."""
+    """Whether a symlink points to a server's folder, which the user may keep on another disk. It must be named like a
+    server, and point to Coreto's database, an empty folder or nothing. No other link is followed or deleted."""
     if not SERVER_NAME.fullmatch(link.name):
         return False
     if is_own_file(link / server.FILE_NAME) or not link.exists():
@@ -82,7 +82,7 @@ def _is_linked_server(link: Path) -> bool:
 
 
 def delete_file(path: Path) -> None:
-    """Delete a file if Coreto has written it."""
+    """Delete a file if Coreto wrote it."""
     if is_own_file(path):
         path.unlink(missing_ok=True)
 
@@ -115,8 +115,8 @@ def _keep_database_beside(path: Path) -> None:
 
 
 def delete_own_files(folder: Path) -> None:
-    """Delete the files that Coreto has written in a folder, at any depth. Delete the folder too, if nothing else is in
-    it. A folder that does not exist is no error."""
+    """Recursively delete the files that Coreto wrote in a folder, and then the folder if it is empty. A missing folder
+    is ignored."""
     if not folder.is_dir():
         return
     for name, role_folder in _ROLE_FOLDERS.items():
@@ -153,8 +153,8 @@ def _remove_if_empty(folder: Path) -> None:
 
 
 def replace_folder(source: Path, target: Path) -> None:
-    """Rename the folder `source` to `target`, and delete Coreto's files in the former `target`. Any other file there
-    keeps its path, or gets a number if `source` has a file with the same name."""
+    """Rename the folder `source` to `target`, deleting Coreto's files in the old `target`. Other files there keep their
+    paths, or get a number if their names collide with files in `source`."""
     delete_own_files(target)
     if target.exists():
         _move_contents(target, source)
@@ -163,7 +163,7 @@ def replace_folder(source: Path, target: Path) -> None:
 
 
 def _move_contents(source: Path, target: Path) -> None:
-    """Move everything in the folder `source` into the folder `target`, and remove `source`. Overwrite nothing."""
+    """Move everything in `source` into `target` without overwriting anything, and remove `source`."""
     for entry in list(source.iterdir()):
         if entry.is_dir() and (target / entry.name).is_dir():
             _move_contents(entry, target / entry.name)

@@ -76,7 +76,7 @@ _NEW = "servers.new"
 _NEXT = "servers.next"
 OLD_SERVERS = "servers.old-"
 BEFORE_UPGRADE = "before-upgrade-"
-"""The name of the backup that an upgrade keeps, without the number of its format."""
+"""The name prefix of the backup made before an upgrade; the format number follows it."""
 BACKUP_MANIFEST = "backup.json"
 ERASED = "erased"
 _LOCK = "lock"
@@ -85,7 +85,7 @@ _LAB_FILES = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
 SERVER_LOCK = "server.lock"
 """The lock file of a server that was started with `coreto server`."""
 SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
-"""Like `servers.new` and `servers.old-`, in the folder of `coreto server`."""
+"""Like `servers.new` and `servers.old-`, in a `coreto server` folder."""
 _MACHINE_SUFFIX = ".machine"
 # The names that Coreto creates directly in a data folder. A user's file may have such a name too, so `is_own_file`
 # decides whether Coreto has written a file.
@@ -109,7 +109,7 @@ class FolderError(ExplainedError):
 
 
 class RetiredError(DamagedFileError):
-    """Raised if the files of a server are from before `coreto erase`."""
+    """Raised if a server's files predate a `coreto erase`."""
 
 
 class DataFolder:
@@ -119,7 +119,7 @@ class DataFolder:
         self.path = path
         self._lock = FolderLock(path / _LOCK)
         self.has_finished_erasing = False
-        """Whether `take` has done what an interrupted `coreto erase` had left undone."""
+        """Whether `take` completed an interrupted `coreto erase`."""
 
     @property
     def lock_file(self) -> Path:
@@ -127,7 +127,7 @@ class DataFolder:
 
     @property
     def control(self) -> Path:
-        """The file with the address and the token of the control endpoint."""
+        """The file with the control endpoint's address and token."""
         return self.path / "control.json"
 
     @property
@@ -146,7 +146,7 @@ class DataFolder:
 
     @property
     def people(self) -> Path:
-        """The folder with the saved state of each user."""
+        """The folder with each user's saved state."""
         return self.path / PEOPLE
 
     def server(self, name: str) -> Path:
@@ -154,8 +154,8 @@ class DataFolder:
         return self.path / SERVERS / name
 
     def take(self) -> bool:
-        """Create and lock the folder, and finish what an interrupted command has left undone. Return False if a running
-        cluster uses it. Raise `FolderError` if the folder cannot be used."""
+        """Create and lock the folder, and complete any interrupted command. Return False if a running cluster is using
+        it. Raise `FolderError` if the folder is unusable."""
         try:
             make_folder(self.path)
             # Without our lock file, no cluster has run here, and the folder may be somebody else's.
@@ -163,7 +163,7 @@ class DataFolder:
                 self._refuse_other_files()
             has_lock = self._lock.take()
             if has_lock:
-                # `vacate` deletes a file of Coreto, and renames any other that has this name.
+                # `vacate` deletes the file if it is Coreto's, and renames it otherwise.
                 vacate(self.control)  # a killed cluster leaves it behind
                 self._make_private()
                 self._finish_replacing()
@@ -200,11 +200,11 @@ class DataFolder:
             )
 
     def _other_files(self) -> Iterator[Path]:
-        """Yield the files and folders here that Coreto has not created.
+        """Yield the files and folders here that Coreto didn't create.
 
-        The lock file may be missing in a folder of Coreto, because commands such as `coreto key` write here too. So
-        each file is judged by its content. But if the folder has a server's database, it is certainly a data folder,
-        and entries with Coreto's names, such as `servers/`, are accepted without a look inside.
+        A Coreto folder may lack the lock file, because commands such as `coreto key` write here too, so each file is
+        identified by its content. But a folder with a server database is certainly a data folder, and entries with
+        Coreto's names, such as `servers/`, are then accepted without inspection.
         """
         databases = (self.path / FILE_NAME, *self.path.glob(f"{SERVERS}*/*/{FILE_NAME}"))
         has_server = any(is_own_file(database) and database.stat().st_size for database in databases)
@@ -219,7 +219,6 @@ class DataFolder:
                 yield from (file for file in files if not is_own_file(file) and not is_system_file(file.name))
 
     def is_in_use(self) -> bool:
-        """Whether a cluster uses this folder."""
         return self._lock.is_held()
 
     def sign(self) -> None:
@@ -227,7 +226,7 @@ class DataFolder:
         self._lock.sign()
 
     def in_use_elsewhere(self) -> str:
-        """Return the name of the machine that holds the lock if that is another one, or else an empty string."""
+        """Return the name of the machine that holds the lock, or an empty string unless it is another machine."""
         return self._lock.held_elsewhere()
 
     def release(self) -> None:
@@ -235,8 +234,8 @@ class DataFolder:
         self._lock.release()
 
     def refuse_retired(self, identity: BootstrapRecord) -> None:
-        """Raise `RetiredError` if a server belongs to a cluster that `coreto erase` has replaced, as after somebody has
-        put an old copy back. Its files may still contain the erased texts."""
+        """Raise `RetiredError` if a server belongs to a cluster that `coreto erase` replaced, for example because
+        someone restored an old copy. Its files may still contain the erased text."""
         if identity.cluster.encode() in self._retired_cluster_ids().split():
             problem = _("The files of {name} are from before `coreto erase`", name=identity.name)
             raise RetiredError(problem, Sentence("server_left_out"))
@@ -274,7 +273,7 @@ class DataFolder:
 
     def bootstrap_cluster(self, count: int) -> list[BootstrapRecord]:
         """Create `count` servers in a folder that has none, and return them."""
-        # An identity is a server's `BootstrapRecord`. Storing it is all that creates a server.
+        # An identity is a server's `BootstrapRecord`. Storing it is all it takes to create a server.
         identities = new_identities(count)
         staging = self.clear_staging()
         for identity in identities:
@@ -290,8 +289,8 @@ class DataFolder:
         return identities
 
     def create_identity(self, name: str, rank: int, relative: BootstrapRecord) -> BootstrapRecord:
-        """Create the server `name`, whose folder has no data, as a new replica. `relative`: any server of the cluster;
-        the new one copies its cluster id and its first voters."""
+        """Create a new replica for the server `name`, whose folder has no data. It copies the cluster id and initial
+        voters from `relative`, which may be any server in the cluster."""
         identity = BootstrapRecord(name, secrets.token_hex(16), relative.cluster, relative.initial_config, rank)
         with opened(self.server(name)) as store:
             store.store_bootstrap_record(identity)
@@ -308,20 +307,20 @@ class DataFolder:
     # Replacing and deleting servers; these methods raise `OSError`.
 
     def clear_staging(self) -> Path:
-        """Delete the servers in the folder for new servers, and return its path."""
+        """Delete the servers in the staging folder, and return its path."""
         staging = self.path / _NEW
         with suppress(OSError):  # this also runs after a failure, whose error must not be hidden
             delete_own_files(staging)
         return staging
 
     def replace_servers(self) -> None:
-        """Replace the servers with those in the folder for new servers. Keep the old servers under another name."""
+        """Replace the servers with the staged ones, keeping the old ones under another name."""
         move(self.path / _NEW, self.path / _NEXT)
         sync_directory(self.path)
         self._finish_replacing()
 
     def next_old_servers(self) -> Path:
-        """Return the name under which `replace_servers` would keep the folder of the old servers."""
+        """Return the path to which `replace_servers` would move the old servers."""
         suffixes = [entry.name.removeprefix(OLD_SERVERS) for entry in self.path.glob(f"{OLD_SERVERS}*")]
         number = max((int(suffix) for suffix in suffixes if suffix.isdigit()), default=0) + 1
         return self.path / f"{OLD_SERVERS}{number}"
@@ -332,7 +331,7 @@ class DataFolder:
         delete_database(self.path / FILE_NAME)
 
     def earlier_copies(self) -> list[Path]:
-        """Return the folders that `recover`, `move-log`, wipes and upgrades have kept, and unfinished servers."""
+        """Return the folders left by `recover`, `move-log`, wipes and upgrades, as well as partly created servers."""
         patterns = (f"{OLD_SERVERS}*", _NEW, f"{SINGLE_OLD}*", SINGLE_NEW)
         copies = upgrade_copies(self.path)
         for pattern in patterns:
@@ -340,8 +339,8 @@ class DataFolder:
         return sorted(copies)
 
     def finish_erasing(self) -> bool:
-        """Do the last steps of `coreto erase`, if the marker `servers/erased` shows that they are still due: add the
-        old cluster's id to `retired`, and delete all earlier copies. Return whether the marker was there.
+        """Complete `coreto erase` if the `servers/erased` marker exists: add the old cluster's id to `retired`, and
+        delete all earlier copies. Return whether the marker was there.
 
         The marker is deleted last, so the next `take` repeats these steps after a crash.
         """
@@ -362,16 +361,16 @@ class DataFolder:
         delete_database(folder / (REFERENCE_FILE if folder == self.reference else FILE_NAME))
 
     def wipe(self, spared_copies: Collection[Path] = ()) -> None:
-        """Delete the data of all roles, their earlier copies, what the prompt has saved, and the files of a lab.
-        `spared_copies`: folders of earlier copies to keep."""
+        """Delete all role data and its earlier copies, the REPL's saved state, and the lab files. `spared_copies`:
+        earlier copies to keep."""
         servers = self.path / SERVERS
         staging = self.path / _NEW
         if servers.exists():
-            # Rename the folder before deleting in it, so that all servers vanish in one step. If they were deleted in
-            # place, an interruption would leave some, and the next start would resume the old cluster or refuse.
+            # Rename the folder first, so that all servers disappear atomically. If they were deleted in place, an
+            # interruption would leave some behind, and the next run would resume the old cluster or refuse to start.
             replace_folder(servers, staging)
             delete_own_files(staging)
-            if staging.exists():  # it still holds files of the user, which go back to their paths
+            if staging.exists():  # it still holds the user's files, which go back to their original paths
                 move(staging, servers)
         for entry in list(self.path.iterdir()):
             if entry.is_dir() and _is_own_name(entry.name) and entry not in spared_copies:
@@ -394,14 +393,14 @@ class DataFolder:
 
 
 def upgrade_copies(folder: Path) -> list[Path]:
-    """Return the backups that upgrades have kept in a data folder, also unfinished ones."""
+    """Return the backups that upgrades left in a data folder, including incomplete ones."""
     return sorted([*folder.glob(f"{BEFORE_UPGRADE}*"), *folder.glob(f".{BEFORE_UPGRADE}*")])
 
 
 def cluster_around(folder: Path) -> tuple[Path, str] | None:
-    """If `folder` belongs to a server or to the reference of a cluster, return the data folder of the cluster and the
-    name of the role. Otherwise return None."""
-    for role_folder in (folder.resolve(), folder.absolute()):  # the folder of a server may be a link to another disk
+    """If `folder` belongs to a cluster's server or reference, return the cluster's data folder and the role's name.
+    Otherwise return None."""
+    for role_folder in (folder.resolve(), folder.absolute()):  # a server's folder may be a link to another disk
         # The data folder is one level above `reference`, and two above `servers/s1`.
         for cluster in map(DataFolder, role_folder.parents[:2]):
             if role_folder in (cluster.reference, cluster.server(role_folder.name)) and (cluster.path / _LOCK).exists():
@@ -430,9 +429,9 @@ def bookmark_of(store: ServerStore) -> Bookmark:
 
 
 def _may_be_server(entry: Path) -> bool:
-    """Whether an entry of `servers/` is a server's folder, or a link to one on a disk that is not there at the moment.
+    """Whether an entry in `servers/` is a server's folder, or a link to one on an unmounted disk.
 
-    File managers and programs that synchronise add their own files and folders.
+    File managers and sync tools add files and folders of their own.
     """
     if entry.name.startswith((".", "@", "$")) or is_system_file(entry.name):
         return False
@@ -459,7 +458,7 @@ def in_use_elsewhere_message(machine: str, folder: Path) -> str:
 MACHINE_BYTES_MAX = 1_000
 TAKE_TRIES = 3
 TAKE_PAUSE = 0.01
-"""Seconds between two attempts to take the lock."""
+"""Seconds between attempts to take the lock."""
 
 
 class FolderLock:
@@ -468,8 +467,8 @@ class FolderLock:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._machine_file = path.with_name(path.name + _MACHINE_SUFFIX)
-        """Has the name of the machine that holds the lock. It is a separate file, because on Windows other programs
-        cannot read the locked part of a file."""
+        """Names the machine that holds the lock. It is a separate file because Windows doesn't let other programs read
+        the locked part of a file."""
         self._file: IO[bytes] | None = None
         """The lock file, which stays open while we hold the lock."""
         self._is_signed = False
@@ -513,14 +512,14 @@ class FolderLock:
             self._is_signed = False
 
     def sign(self) -> None:
-        """Write this machine's name beside the lock that we hold. The machines of a lab often share a home folder over
-        the network; an error message on another machine can then say where the cluster runs."""
+        """Write this machine's name next to our lock. Lab machines often share a network home folder, and this lets an
+        error message on another machine say where the cluster is running."""
         with suppress(OSError):  # the servers report a full disk
             write_whole(self._machine_file, socket.gethostname().encode())
             self._is_signed = True
 
     def held_elsewhere(self) -> str:
-        """Return the name of the machine that holds the lock, if that is known to be another one."""
+        """Return the name of the machine that holds the lock, if it is known to be another machine."""
         try:
             machine = printable(read_file(self._machine_file, MACHINE_BYTES_MAX).strip())
         except (OSError, UnreadableError):
@@ -529,7 +528,7 @@ class FolderLock:
 
 
 def try_lock(file: IO[bytes]) -> bool:
-    """Return False if another program holds the lock; raise `OSError` if the disk has no locks."""
+    """Return False if another program holds the lock; raise `OSError` if the file system doesn't support locks."""
     try:
         if sys.platform != "win32":
             import fcntl

@@ -1,4 +1,4 @@
-"""Reads what a data folder holds, for `start_decision`. It changes no data, and upgrades no file."""
+"""Reads a data folder's contents for `start_decision`, without changing or upgrading anything."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from coreto.texts import _
 
 
 def read_contents(folder: DataFolder) -> FolderContents:
-    """Read the locked folder of `coreto up`. Raise `ExplainedError` if its `lab.json` is unusable."""
+    """Read a locked `coreto up` folder. Raise `ExplainedError` if its `lab.json` is unusable."""
     servers = {path.name: _read_server(path, folder) for path in folder.server_folders()}
     usable = [server for server in servers.values() if isinstance(server, UsableServer)]
     lab_files = [LAB_FILE, TEACHER_KEY_FILE]
-    # The cluster key alone is no sign of a lab, because `coreto key` can create it before the first start. Together
-    # with folders of servers, even wiped ones, it is: a lab of release 0.2 has neither of the other two files.
+    # A cluster key alone doesn't indicate a lab, because `coreto key` can create it before the first run. Together with
+    # server folders, even wiped ones, it does: a 0.2 lab has neither of the other two files.
     if servers:
         lab_files.append(KEY_FILE)
     contents = FolderContents(
@@ -42,7 +42,7 @@ def read_contents(folder: DataFolder) -> FolderContents:
 
 
 def read_single(path: Path) -> FolderContents:
-    """Read the locked folder of `coreto server`."""
+    """Read a locked `coreto server` folder."""
     return FolderContents(path, single=_read_server(path, DataFolder(path)))
 
 
@@ -61,10 +61,10 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
                 return None
             folder.refuse_retired(identity)
             with suppress(DamageError, DiskError):
-                # The latest voters in the log, or the first voters if the log has never changed them.
+                # The latest voters in the log, or the initial ones if they never changed.
                 index, config = [(0, identity.initial_config), *store.log.configs()][-1]
                 return UsableServer(identity, config, index, store.was_started(), not store.log.is_blank())
-            # The server repairs a damaged log from the others when it starts.
+            # The server repairs a damaged log from its peers at startup.
             return UsableServer(identity, identity.initial_config, was_started=True, has_log=True)
     except StoreError as error:
         return error

@@ -54,7 +54,7 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
 
 
 def key_exposure_warning(folder: Path) -> str:
-    """Return a warning if the disk cannot keep the key in this folder from other users, or else an empty string."""
+    """Return a warning if the file system can't protect the key from other users, or else an empty string."""
     if has_modes(folder):
         return ""
     return _(
@@ -76,7 +76,8 @@ def own_secret(file: Path) -> OwnerSecret | None:
         make_folder(file.parent)
         if not file.exists():
             write_whole(staging, secrets.token_bytes(SECRET_BYTES))
-            # A hard link makes the file appear with its whole content. Unlike a rename, it never replaces a file.
+            # A hard link makes the complete file appear atomically. Unlike a rename, it never replaces an existing
+            # file.
             with contextlib.suppress(FileExistsError):  # another program may create it at the same moment
                 os.link(staging, file)
             staging.unlink()

@@ -1,5 +1,5 @@
-"""Reads and writes `lab.json`, in which each machine of a lab remembers the lab's first machine, so that the next start
-needs no flags (docs/design/take-over.md)."""
+"""Reads and writes `lab.json`, where each lab machine records the lab's first machine so that it can restart without
+flags (docs/design/take-over.md)."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ BYTES_MAX = 16_384
 
 
 class LabState(msgspec.Struct, frozen=True):
-    """The contents of the file."""
+    """The contents of `lab.json`."""
 
     first: FirstMachine
     """The lab's current first machine, which may be this one."""
     listen: str = ""
-    """Where `coreto up` listened; empty in the folder of a joined server."""
+    """The address that `coreto up` listened on; empty in a joined server's folder."""
     is_replaced: bool = False
-    """Whether this folder's machine was the first one, until `first` took over."""
+    """Whether this was the first machine until `first` took over."""
     has_joined: bool = False
     """Whether `--take-over` found no usable server in this folder, which was new or wiped, and so created a learner.
     The cluster's first voters then do not count as servers of this folder."""
@@ -37,7 +37,7 @@ class LabState(msgspec.Struct, frozen=True):
 
 
 def read_lab_state(folder: Path, cluster: str) -> LabState | None:
-    """Return what a folder remembers of this cluster, or None. Raise `ExplainedError` if the file is unusable."""
+    """Return the folder's saved state for this cluster, or None. Raise `ExplainedError` if the file is unusable."""
     file = folder / LAB_FILE
     try:
         state = msgspec.json.decode(read_file(file, BYTES_MAX), type=LabState)
@@ -88,8 +88,8 @@ class LabFile:
         self._has_failed = False
 
     def store(self, state: LabState) -> bool:
-        """Write the state if it has changed, and return whether it is on the disk now. Of several failures in a row,
-        only the first is shown."""
+        """Write the state if it has changed, and return whether it is on disk. Consecutive failures are reported only
+        once."""
         try:
             if state != self._stored:
                 write_lab_state(self._folder, state)

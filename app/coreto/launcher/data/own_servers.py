@@ -1,6 +1,6 @@
-"""Prepares the servers in a data folder for `coreto up`: carries out the decision of `start_decision`.
+"""Prepares a data folder's servers for `coreto up`, as decided by `start_decision`.
 
-It creates a new cluster, or upgrades the files of the existing servers and adds the missing ones. No server runs yet.
+It creates a new cluster, or upgrades the existing servers' files and adds missing servers. It doesn't start them.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class OwnServers(NamedTuple):
 
 
 def prepare_servers(folder: DataFolder, description: ClusterDescription, notify: Callable[[str], None]) -> OwnServers:
-    """Carry out what `decide_up` decides for a locked folder. Raise `StartError` for a refusal."""
+    """Execute `decide_up`'s decision for a locked folder. Raise `StartError` if it is a refusal."""
     contents = read_contents(folder)
     match decide_up(contents, UpFlags(description.servers, wants_stream=bool(description.log))):
         case CreateCluster():
@@ -49,7 +49,7 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
             from coreto.launcher.offline.set_aside import fuller_copy_advice_for
 
             raise StartError(f"{reason} {fuller_copy_advice_for(folder)}".rstrip())
-        case TakeOver():  # only decided with `takes_over`, which `cli.launch.lab_options` handles before the start
+        case TakeOver():  # requires `takes_over`, which `cli.launch.lab_options` handles before startup
             raise AssertionError("`with_remembered_lab` has taken over already")
     if len(identities) > description.servers:
         notify(
@@ -68,8 +68,8 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
 
 
 def _is_local_learner(contents: FolderContents, name: str) -> bool:
-    """Whether a server has no vote in a cluster that is all in this folder, as after `--servers 5` on a folder with
-    three voters."""
+    """Whether a server has no vote in a cluster that lives entirely in this folder, as after running `--servers 5` on a
+    folder with three voters."""
     is_one_machine = contents.knows_voters and not contents.voters_elsewhere and not contents.lab
     return is_one_machine and all(voter.name != name for voter in contents.config.voters)
 

@@ -27,18 +27,18 @@ DATABASE_SUFFIXES = ("", WAL_SUFFIX, "-shm", "-journal")
 """A database and the files that SQLite keeps beside it. The database comes first, and must be deleted first: without
 its write-ahead log it would be a server that has forgotten acknowledged writes."""
 TEXT_BYTES = 4096
-"""Bytes that are read of a file other than a database."""
+"""How many bytes to read from a file that isn't a database."""
 PAGE_BYTES = 512
-"""The smallest page of SQLite. A shorter write-ahead log holds nothing."""
+"""SQLite's minimum page size. A shorter write-ahead log has no data."""
 DATABASE_BYTES = 8 * 2**20
-"""Bytes that are searched for the server's bootstrap record if a database's header lacks our application id. The record
-is in the first pages."""
+"""How many bytes to search for the bootstrap record if a database's header lacks our application id. The record is in
+the first pages."""
 
 _APPLICATION_ID_BYTES = APPLICATION_ID.to_bytes(4, "big")
 _APPLICATION_ID_OFFSET = 68
 """Where SQLite keeps the application id in a database's first page."""
 _WAL_MAGIC = b"\x37\x7f\x06"
-"""The first bytes of a write-ahead log of SQLite."""
+"""The first bytes of an SQLite write-ahead log."""
 _FIRST_PAGE = re.compile(rb"SQLite format 3\0.{52}" + _APPLICATION_ID_BYTES, re.DOTALL)
 """The header of a database with our application id."""
 _WITHOUT_TABLES = re.compile(rb"SQLite format 3\0.{84}\x0d\0\0\0\0", re.DOTALL)
@@ -54,12 +54,12 @@ _SYSTEM_FILES = frozenset(
 
 
 def is_system_file(name: str) -> bool:
-    """Whether an operating system or a file manager creates files with this name by itself, such as `.DS_Store`."""
+    """Whether an OS or file manager creates files with this name automatically, such as `.DS_Store`."""
     return name.casefold() in _SYSTEM_FILES or name.startswith("._")
 
 
 def is_own_file(path: Path) -> bool:
-    """Whether Coreto has written this file. Raise `OSError` if it has one of our names, and cannot be read."""
+    """Whether Coreto wrote this file. Raise `OSError` if it has one of our names but can't be read."""
     if not path.is_file():
         return False
     if database := _DATABASE.fullmatch(path.name):
@@ -72,10 +72,10 @@ def is_own_file(path: Path) -> bool:
 
 
 def is_own_database(path: Path) -> bool:
-    """Whether Coreto has made a database, even if it is damaged, or only its write-ahead log is left. Raise `OSError`
-    if it cannot be read.
+    """Whether Coreto created a database, even if it is damaged or only its write-ahead log is left. Raise `OSError` if
+    it can't be read.
 
-    Call this only while this process has not opened the database: closing a file releases all its POSIX locks.
+    Don't call this while this process has the database open: closing a file releases all its POSIX locks.
     """
     if _read(path, TEXT_BYTES)[_APPLICATION_ID_OFFSET:].startswith(_APPLICATION_ID_BYTES):
         return True
@@ -88,7 +88,7 @@ def is_own_database(path: Path) -> bool:
 
 
 def is_own_nats_folder(folder: Path) -> bool:
-    """Whether Coreto has created this folder for one NATS server, which chooses the names of the files in it."""
+    """Whether Coreto created this folder for a NATS server, which names the files in it itself."""
     if not _NATS_FOLDER.fullmatch(folder.absolute().as_posix()):
         return False
     has_own_settings = _is_json_with(("server_name", "jetstream", "sync_interval"), folder / "settings.conf")
@@ -103,7 +103,7 @@ def _read(path: Path, bytes_max: int) -> bytes:
 
 
 def _is_json_with(keys: tuple[str, ...], path: Path) -> bool:
-    """Whether a file names all these keys. It is not decoded, so that a damaged file is recognised too."""
+    """Whether a file contains all these keys. It isn't parsed, so a damaged file is recognised too."""
     content = _read(path, TEXT_BYTES)
     return all(f'"{key}"'.encode() in content for key in keys)
 
@@ -130,11 +130,11 @@ _CHECKS: dict[str, Callable[[Path], bool]] = {
     r"(cluster|teacher)(\.\d+)?\.key(\.next)?": _is_key,
     r"control\.json": partial(_is_json_with, ("address", "token", "pid")),
     r"lab\.json": partial(_is_json_with, ("first", "cluster", "format")),
-    r"history": partial(_matches, rb"\n# \d{4}-\d\d-\d\d "),  # as prompt-toolkit begins each entry
+    r"history": partial(_matches, rb"\n# \d{4}-\d\d-\d\d "),  # the prefix of each prompt-toolkit entry
     r"retired|servers[^/]*/erased": partial(_matches, rb"[0-9a-f]{32}\b"),
     r"people/[0-9a-f]{32}\.json": partial(_matches, rb'\{"user":'),
     r"people/[0-9a-f]{32}\.code": _is_name_code,
     r"servers[^/]*/stream/addresses": partial(_matches, rb"(nats|tls)://"),
     r"\.?(before-upgrade-|servers\.old-)[^/]*/backup\.json": partial(_is_json_with, ("made", "cluster", "single")),
 }
-"""The check of each file's content, by a pattern for the end of its path."""
+"""The content check for each file, by a pattern that matches the end of its path."""

@@ -1,11 +1,10 @@
-"""Decides what a start does with a data folder (docs/design/architecture.md §7).
+"""Decides what to do with a data folder at startup (docs/design/architecture.md §7).
 
-The functions here only compute: from a `FolderContents` and the flags, they return one decision, which the caller
-carries out.
+These functions are pure: given a `FolderContents` and the flags, they return a decision for the caller to execute.
 
-The dangerous decision is to create a cluster. An empty cluster with the key and the ports of a lab would take the place
-of the real one, and its broker would refuse the lab's servers. So `coreto up` creates one only in a folder that shows
-no trace of another.
+Creating a cluster is the dangerous decision. An empty cluster with a lab's key and ports would displace the real one,
+and its broker would refuse the lab's servers. So `coreto up` creates a cluster only in a folder with no trace of
+another.
 
     the folder holds                          coreto up             coreto up --take-over
     nothing, or only a join code              CreateCluster         TakeOver
@@ -17,7 +16,7 @@ no trace of another.
     … that was restored, and never started    CreateFromCopy        RefuseStart
 
 A server is *usable* if its file can be read, *unusable* if not, and *blank* if its folder has no data. The *founders*
-are the voters with which the cluster began.
+are the cluster's initial voters.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ class UsableServer(msgspec.Struct, frozen=True):
     config: Config
     """The latest voters in its log."""
     config_index: int = 0
-    """The log index of `config`; 0 for the first voters."""
+    """The log index of `config`; 0 for the initial voters."""
     was_started: bool = False
     has_log: bool = False
 
@@ -53,7 +52,7 @@ class UsableServer(msgspec.Struct, frozen=True):
 
 
 class FolderContents(msgspec.Struct, frozen=True):
-    """Everything in a data folder that matters to a start."""
+    """Everything in a data folder that affects startup."""
 
     path: Path
     usable: tuple[UsableServer, ...] = ()
@@ -63,23 +62,24 @@ class FolderContents(msgspec.Struct, frozen=True):
     blank: tuple[str, ...] = ()
     """The folders in `servers/` without data: wiped, or half created."""
     single: UsableServer | StoreError | None = None
-    """The server of `coreto server`, whose file lies in the folder itself."""
+    """The server created by `coreto server`, whose file is directly in the folder."""
     has_stream: bool = False
     has_lab_files: bool = False
     """Whether a cluster that was open to other machines has run here."""
     lab: LabState | None = None
-    """What the folder remembers of the lab of its usable servers."""
+    """The saved lab state that belongs to the usable servers."""
 
     @property
     def identities(self) -> list[BootstrapRecord]:
-        """The bootstrap record of each usable server. Its `replica` is the id by which a `Config` lists it."""
+        """Each usable server's bootstrap record. Its `replica` is the id used in a `Config`."""
         return [server.bootstrap_record for server in self.usable]
 
     @property
     def relative(self) -> BootstrapRecord:
-        """Any one server of the folder's cluster. New servers copy the cluster id and the founders from it.
+        """Any server in the folder's cluster. New servers copy the cluster id and the founders from it.
 
-        The folder's cluster is that of most servers here: one may differ, if `coreto recover` was run on it alone.
+        The folder's cluster is the one that most servers here belong to. One may differ if `coreto recover` was run on
+        it alone.
         """
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster, _count)] = servers_by_cluster.most_common(1)
@@ -87,7 +87,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def config(self) -> Config:
-        """The latest voters that a server of the folder's cluster has stored."""
+        """The latest voters stored by any server in the folder's cluster."""
         cluster_servers = [server for server in self.usable if server.bootstrap_record.cluster == self.relative.cluster]
         return max(cluster_servers, key=lambda server: server.config_index).config
 
@@ -108,7 +108,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def needs_other_machines(self) -> bool:
-        """Whether the cluster of this folder cannot work on loopback alone."""
+        """Whether this folder's cluster can't work on loopback alone."""
         if self.lab is not None:
             may_lack_voters = not self.knows_voters and not self.has_majority
             if self.lab.has_joined or may_lack_voters:
@@ -123,10 +123,10 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def may_have_former_voters(self) -> bool:
-        """Whether `config` may be outdated, so that it cannot show that the lab has lost its majority.
+        """Whether `config` may be outdated, and so can't prove that the lab has lost its majority.
 
-        That is so if no server here has a log, or if only servers without a vote are usable here. Such a server may not
-        have run since it lost its vote (see `lab.resting_servers`), and then missed all later changes.
+        This is the case if no server here has a log, or if the only usable ones have no vote. Such a server may not
+        have run since it lost its vote (see `lab.resting_servers`), and may have missed later changes.
         """
         if self.lab is None:
             return False
@@ -150,7 +150,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
 
 class UpFlags(msgspec.Struct, frozen=True):
-    """The flags of `coreto up` that the decision depends on."""
+    """The `coreto up` flags that affect the decision."""
 
     servers: int
     wants_stream: bool = False
@@ -158,15 +158,15 @@ class UpFlags(msgspec.Struct, frozen=True):
 
 
 class CreateCluster(msgspec.Struct, frozen=True):
-    """Begin a new, empty cluster."""
+    """Create a new, empty cluster."""
 
 
 class CreateFromCopy(msgspec.Struct, frozen=True):
-    """Begin a cluster with the log of a restored single server."""
+    """Create a cluster from the log of a restored single server."""
 
 
 class ResumeServers(msgspec.Struct, frozen=True):
-    """Run the servers that are there, and create the missing ones as learners (replication.md M1, M5)."""
+    """Run the existing servers, and create the missing ones as learners (replication.md M1, M5)."""
 
     new_servers: tuple[tuple[str, int], ...] = ()
     """The name and the rank of each server to create."""
@@ -174,15 +174,15 @@ class ResumeServers(msgspec.Struct, frozen=True):
 
 
 class JoinCluster(msgspec.Struct, frozen=True):
-    """Become a new server of a running cluster."""
+    """Join a running cluster as a new server."""
 
 
 class TakeOver(msgspec.Struct, frozen=True):
-    """Replace the first machine of a running lab. The folder then has a usable server, and the start resumes."""
+    """Replace a running lab's first machine. The folder then has a usable server, and startup continues."""
 
 
 class RefuseStart(msgspec.Struct, frozen=True):
-    """Change nothing."""
+    """Report an error, and change nothing."""
 
     reason: str
 
@@ -198,12 +198,12 @@ def decide_up(
         return TakeOver()
     if not contents.usable:
         return _decide_without_servers(contents)
-    # An existing log cannot be moved into a stream by a start.
+    # An existing log can't be moved into a stream at startup.
     has_run = any(server.was_started or server.has_log for server in contents.usable)
     wants_new_stream = flags.wants_stream and not contents.has_stream
     if wants_new_stream and (has_run or contents.unusable):
         return RefuseStart(_log_on_disks_message(contents.path))
-    # Some servers are usable. Go on with them, unless too few voters still have their data.
+    # Continue with the usable servers, unless too few voters still have their data.
     usable_names = {identity.name for identity in contents.identities}
     lost_names = sorted(contents.own_names - usable_names - contents.unusable.keys())
     warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
@@ -236,7 +236,8 @@ def decide_server(
             )
         )
     founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
-    # With `--genesis N`, the folder's server must be one of exactly N founders: then this only repeats its first start.
+    # With `--genesis N`, the folder's server must be one of exactly N founders, so that this merely repeats its first
+    # command.
     if cluster_size and (len(founders) != cluster_size or server.bootstrap_record.replica not in founders):
         return RefuseStart(
             _(
@@ -253,7 +254,7 @@ def _has_cluster_remains(contents: FolderContents) -> bool:
 
 
 def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseStart:
-    """Decide for a folder without a usable server: create a cluster only if nothing is left of another."""
+    """Handle a folder with no usable server: create a cluster only if there is no trace of another."""
     for problem in contents.unusable.values():
         if not isinstance(problem, DamagedFileError):  # the disk may be full, or the file from a newer version
             return RefuseStart(str(problem))
@@ -295,13 +296,13 @@ def _decide_up_on_single(
 
 
 def _new_servers(contents: FolderContents, lost_names: list[str], count: int) -> tuple[tuple[str, int], ...]:
-    """Return the name and the rank of each server to create: those that lost their data, and as many others as there
-    must be for `count` servers in all."""
+    """Return the name and rank of each server to create: those that lost their data, plus enough new ones to reach
+    `count`."""
     own_names = contents.own_names
     used_names = own_names | {voter.name for voter in contents.config.voters}
     all_names = (f"s{number}" for number in itertools.count(1))
     unused_names = (name for name in all_names if name not in used_names)
-    # A founder that lost its data gets its place among the founders as its rank. All others rank above those here.
+    # A founder that lost its data is ranked by its position among the founders. New servers outrank existing ones.
     founder_ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
     highest_rank = max(*founder_ranks.values(), *(identity.rank for identity in contents.identities))
     unused_ranks = itertools.count(highest_rank + 1)
@@ -312,7 +313,7 @@ def _new_servers(contents: FolderContents, lost_names: list[str], count: int) ->
 
 def _unusable_server_message(contents: FolderContents, name: str) -> str:
     """Return what is wrong with an unusable server, and what to do."""
-    # Each `Sentence` is the key of an advice, which `advising` adds to the error of a damaged file.
+    # Each `Sentence` is the key of a hint, which `advising` appends to the damaged-file error.
     if contents.has_majority:
         remedy = Sentence("wipe_one_server", {"name": name, "folder": str(contents.path)})
     elif contents.may_have_former_voters:
@@ -325,7 +326,7 @@ def _unusable_server_message(contents: FolderContents, name: str) -> str:
 
 
 def lab_without_servers(folder: Path) -> str:
-    """Say how the first machine of a lab goes on without the data of its servers."""
+    """Explain how a lab's first machine can recover after losing its servers' data."""
     return _(
         "The folder {folder} belongs to a lab, and has no usable server. To copy the lab's messages from its other "
         'machines and be its first machine, run `coreto up --take-over HOST --data "{folder}"`, where HOST is a '

@@ -1,11 +1,11 @@
-"""The NATS servers that store the log of a cluster in a stream (docs/en/jetstream.md).
+"""The NATS servers that store a cluster's log in a stream (docs/en/jetstream.md).
 
 Coreto runs three NATS servers on this computer (its *own* servers), unless the user gives the addresses of others. The
 *location* of the log is either those addresses or `OWN`.
 
-The file `addresses` in the stream's folder records the location for the next start. The user may give a new one with
-`--log`. It is recorded only after the stream there has proved to continue the log that the servers have read, so a
-wrong address does no harm. The addresses may contain a password, so show them only through `without_logins`.
+The `addresses` file in the stream's folder records the location for the next run. The user can give a new one with
+`--log`. It is recorded only after we have verified that the stream there continues the servers' log, so a wrong address
+does no harm. Addresses may contain a password, so display them only through `without_logins`.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ __all__ = ["NAMES", "OWN", "PROGRAM", "LogStream", "NatsError", "check_client", 
 NAMES = ("n1", "n2", "n3")
 USER = "coreto"
 OWN = ("jetstream",)
-"""Given instead of addresses, this means: run the NATS servers on this computer."""
+"""Used in place of addresses, to run the NATS servers on this computer."""
 CLIENT = "nats-py"
 CLIENT_MIN = (2, 17)
 """Older versions of the client send the password in plain text if a `tls://` server does not insist on TLS."""
@@ -53,14 +53,14 @@ STREAM_FOLDERS = "*/jetstream/*/streams/*"
 ADDRESSES_BYTES_MAX = 65_536
 CHECK_SECONDS = 30.0
 POLL_SECONDS = 0.1
-"""Seconds between two checks whether a server must be started."""
+"""Seconds between checks for a server that needs starting."""
 FIRST_STREAM_TIMEOUT = 20.0
 """If the servers of a new cluster have no stream after this many seconds, restart them once. NATS 2.10 sometimes elects
 its first leader without one of the servers. Only a restart lets that server join."""
 
 
 class NatsError(ExplainedError):
-    """Raised if the log of a cluster cannot be stored in a NATS stream."""
+    """Raised if a cluster's log can't be stored in a NATS stream."""
 
 
 def check_client(urls: Sequence[str] = ()) -> None:
@@ -89,7 +89,7 @@ def check_client(urls: Sequence[str] = ()) -> None:
 
 
 def end_orphans(folder: Path) -> None:
-    """End the NATS servers that a killed program has left running in the folder of a stream."""
+    """Stop the NATS servers that a killed program left running in a stream's folder."""
     for name in NAMES:
         end_orphan(folder / name)
 
@@ -104,16 +104,15 @@ class LogStream:
         on_mark: Callable[[str, int], None] = lambda name, number: None,
         notify: Callable[[str], None] = lambda message: None,
     ) -> None:
-        """`folder`: the folder for the files of the NATS servers on this computer. It exists only if the log is in a
-        stream."""
+        """`folder` holds the local NATS servers' files. It exists only if the log is in a stream."""
         self._folder = folder
         self._base_port = addresses.base_port
         self._on_mark = on_mark
         self._notify = notify
         self.urls: tuple[str, ...] = ()
-        """The addresses of the NATS servers. There are none if the log is not in a stream."""
+        """The NATS servers' addresses; empty if the log isn't in a stream."""
         self.file = folder / "addresses"
-        """The file with the addresses of the NATS servers, one on each line."""
+        """Lists the NATS servers' addresses, one per line."""
         self.servers: dict[str, NatsServer] = {}
         """The NATS servers on this computer, by name."""
         self._thread = ThreadGroup()
@@ -142,14 +141,14 @@ class LogStream:
             self._write_location()
 
     def open_for(self, cluster: str, requested_urls: Sequence[str], bookmarks: Sequence[Bookmark]) -> None:
-        """Open the stream of a cluster that is about to start, and say what the user should know about it. Raise an
-        `ExplainedError` if the stream does not continue the log; then the folder remains as it was.
+        """Open the stream for a cluster that is about to start, and show any warnings about it. If the stream doesn't
+        continue the log, raise `ExplainedError` and leave the folder unchanged.
 
         `bookmarks`: how far each server has read the stream; empty if the cluster has never run.
         """
         is_new = not self._folder.exists()
         recorded_location = self._read_location()
-        # If the log is in external NATS servers, `--log jetstream` would start own servers that do not have it.
+        # If the log is on external NATS servers, `--log jetstream` would start local ones that don't have it.
         is_elsewhere = recorded_location not in ((), OWN) and not any(self._folder.glob(STREAM_FOLDERS))
         if tuple(requested_urls) == OWN and is_elsewhere and bookmarks:
             raise NatsError(
@@ -187,7 +186,7 @@ class LogStream:
     # Where the log is.
 
     def _read_location(self, *, required: bool = False) -> tuple[str, ...]:
-        """Return where the log was at the last start: addresses, `OWN`, or nothing."""
+        """Return the log's location in the previous run: addresses, `OWN`, or nothing."""
         has_own = (self._folder / NAMES[0]).exists()
         try:
             urls = read_addresses(read_file(self.file, ADDRESSES_BYTES_MAX))
@@ -196,7 +195,7 @@ class LogStream:
                 message = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
                 raise NatsError(message) from None
             return OWN if has_own else ()
-        # The file never says `OWN`. It has the addresses of our own servers then, which are known by their form.
+        # The file never contains `OWN`. It lists our own servers' addresses instead, which we recognise by their form.
         if has_own and re.fullmatch(rf"nats://{USER}:\w+@{LOOPBACK}:\d+", urls[0]):
             return OWN
         return urls
@@ -212,9 +211,8 @@ class LogStream:
         location = OWN if self.servers else self.urls
         is_moved = recorded_location not in ((), location)
         try:
-            # An empty stream may be created only if no server has read one, and not at a new location of a cluster that
-            # has run.
-            # (`stream_seq` is the number of the last message that a server has read, or 0.)
+            # Create an empty stream only if no server has read one, and never at a new location for a cluster that has
+            # run before. `stream_seq` is the number of the last message that a server has read, or 0.
             is_blank = not any(bookmark.stream_seq for bookmark in bookmarks)
             may_create = is_blank and not (is_moved and bookmarks)
             info = self.stream(cluster).describe(bookmarks, may_create=may_create)
@@ -233,7 +231,7 @@ class LogStream:
         for name in self.servers:
             self._report_failure(name)
 
-    # The servers of this machine.
+    # The local NATS servers.
 
     def _start_own_servers(self) -> None:
         program = find_program()
@@ -267,7 +265,7 @@ class LogStream:
         self._thread.start("nats", self._keep_running)
 
     def _password(self) -> str:
-        """Return the password of the last start, because servers that joined still use it. Else create one."""
+        """Return the previous run's password, which joined servers still use, or create one."""
         with suppress(OSError, ValueError, LookupError, TypeError):
             former_password = json.loads((self._folder / NAMES[0] / SETTINGS).read_bytes())["authorization"]["password"]
             if re.fullmatch(r"[0-9a-f]{32}", former_password):
@@ -280,7 +278,7 @@ class LogStream:
         stream_deadline = time.monotonic() + FIRST_STREAM_TIMEOUT
         while True:
             for name, server in self.servers.items():
-                # A mark asks for a confirmation, through `on_mark`, that the commands before it were carried out.
+                # A mark requests confirmation, through `on_mark`, that all earlier commands were executed.
                 server.confirm_mark()
                 if not server.start_if_needed() and self._is_verified:
                     self._report_failure(name)
@@ -299,8 +297,8 @@ class LogStream:
                 server.start()
 
     def _check_own_servers(self) -> None:
-        """Raise `NatsError` if too many servers have failed for good. An existing stream works with two of the three,
-        but creating one needs all."""
+        """Raise `NatsError` if too many servers have failed permanently. An existing stream works with two of the
+        three, but creating one needs all of them."""
         failed_names = [name for name, server in self.servers.items() if server.failure]
         failures_allowed = 1 if any(self._folder.glob(STREAM_FOLDERS)) else 0
         if len(failed_names) > failures_allowed:
@@ -336,7 +334,7 @@ class LogStream:
             "log_size_limit": 1_000_000,
         }
         path = folder / SETTINGS
-        # NATS does not understand the escapes of JSON for letters such as ã.
+        # NATS doesn't understand JSON escapes for letters such as ã.
         write_whole(path, json.dumps(settings, indent=2, ensure_ascii=False).encode(errors="surrogateescape"))
         return path
 
@@ -364,7 +362,7 @@ def _check_settings(program: str, settings: Path) -> None:
 
 
 def _risk_warnings(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
-    """Yield sentences about how the stream can lose or refuse messages."""
+    """Yield warnings about how the stream could lose or refuse messages."""
     from coreto.roles.nats_api import REPLICAS
 
     config = info.config

@@ -28,12 +28,12 @@ from coreto.texts.user_text import excerpt
 
 PROGRAM = "nats-server"
 EXTRA_SEARCH_PATH = ("/usr/local/sbin", "/usr/sbin", "/opt/homebrew/bin")
-"""Folders that may be missing in PATH. Debian installs the program for administrators."""
+"""Folders that may not be on PATH. Debian installs the program in `sbin`."""
 STOP_SECONDS = 4.0
-"""Maximum seconds until a server has stopped; after that it is killed."""
+"""How long a server gets to stop before it is killed."""
 FAILURES_MAX, FAILURE_SECONDS = 3, 30.0
-"""A server stays down after it has exited with an error this many times in a row, each time within these seconds."""
-# The files in a server's folder. `_OUTPUT` is its standard error, and the locked file of the header.
+"""A server stays down after this many consecutive error exits, each within this many seconds of starting."""
+# The files in a server's folder. `_OUTPUT` is its standard error, which is also the locked file described above.
 SETTINGS = "settings.conf"
 LOG = "log"
 _OUTPUT = "output"
@@ -59,8 +59,8 @@ class NatsServer:
         self._on_mark = on_mark
         self._process: subprocess.Popen[bytes] | None = None
         self._should_run = False
-        """True from `start` until `stop` or `kill`, or until the server is *given up*: it has failed too often, or
-        could not be started at all."""
+        """True from `start` until `stop` or `kill`, or until we give up on the server because it failed too often or
+        couldn't start at all."""
         self._is_suspended = False
         """Whether we have paused the process. The pause may not have taken effect yet."""
         self._unconfirmed_mark: Mark | None = None
@@ -69,7 +69,7 @@ class NatsServer:
         self._started_at = 0.0
         self._failure_count = 0
         self.failure = ""
-        """The error message of a server that has been given up; otherwise empty."""
+        """The server's error message if we have given up on it; otherwise empty."""
 
     def start(self) -> None:
         """Make the next call to `start_if_needed` start the process."""
@@ -83,12 +83,12 @@ class NatsServer:
         return self._started.wait(STOP_SECONDS)
 
     def start_if_needed(self) -> bool:
-        """Start the process if it should be running but is not, for example after a crash. Return False once, at the
-        moment when the server is given up."""
+        """Start the process if it should be running but isn't, for example after a crash. Return False once, when we
+        give up on the server."""
         with self._lock:
             if not self._should_run or self.is_alive():
                 return True
-            has_failed = self._process is not None and self._process.returncode > 0  # a signal gives a negative one
+            has_failed = self._process is not None and self._process.returncode > 0  # negative after a signal
             if has_failed and time.monotonic() < self._started_at + FAILURE_SECONDS:
                 self._failure_count += 1
             else:
@@ -104,8 +104,8 @@ class NatsServer:
             return False
 
     def send_command(self, message: bytes) -> None:
-        """Confirm a `Mark`, with which the injector asks whether its earlier commands have taken effect. Ignore all
-        other commands, because a NATS server needs none of them."""
+        """Confirm a `Mark`, which the injector uses to check that its earlier commands have taken effect. Ignore all
+        other commands, since they don't apply to a NATS server."""
         command = decode_command(message)
         if isinstance(command, Mark):
             with self._lock:
@@ -169,7 +169,7 @@ class NatsServer:
         self._started.set()
 
     def _last_error(self) -> str:
-        """Return the server's own error message: from its standard error, else from its log, else its exit status."""
+        """Return the server's error message from its standard error or its log, falling back on its exit status."""
         # The first line of the output's tail, or the last line that NATS has logged as fatal or as an error.
         for name, pattern in ((_OUTPUT, r"\A\s*(.+)"), (LOG, r"\[(?:FTL|ERR)\] (.+)")):
             with suppress(OSError), (self._folder / name).open("rb") as file:
@@ -192,8 +192,7 @@ class NatsServer:
 
 
 def end_orphan(folder: Path) -> None:
-    """End the server that an earlier program has left running in `folder`, if there is one. The caller must hold the
-    lock of the data folder."""
+    """Stop any server that an earlier program left running in `folder`. The caller must hold the data folder's lock."""
     for signal_number in (signal.SIGTERM, _KILL):  # a paused process reacts only to the second
         if not _is_running(folder):
             return

@@ -1,4 +1,4 @@
-"""Collects the problems that the servers report about the NATS stream, so that the user reads each of them once."""
+"""Collects the servers' reports of NATS stream problems, so that the user sees each problem only once."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import threading
 from coreto.journal.events import StreamTrouble
 
 SERVERS_MAX = 256
-"""Maximum servers whose problem is kept."""
+"""Maximum number of servers to track."""
 
 
 class StreamTroubles:
@@ -18,8 +18,8 @@ class StreamTroubles:
         self._by_server: dict[str, StreamTrouble] = {}
 
     def record(self, event: StreamTrouble) -> bool:
-        """Keep a server's report; an empty `reason` means that its problem has ended. Return whether the user should
-        see it: it is a problem that no server had, or the end of the last problem."""
+        """Store a server's report; an empty `reason` means that it has recovered. Return whether to show it to the
+        user: either the problem is new, or the last problem has cleared."""
         with self._lock:
             known_reasons = {report.reason for report in self._by_server.values()}
             self._by_server.pop(event.name, None)
@@ -35,6 +35,6 @@ class StreamTroubles:
             self._by_server.pop(name, None)
 
     def in_force(self) -> tuple[StreamTrouble, ...]:
-        """Return one report for each different problem."""
+        """Return one report for each distinct problem."""
         with self._lock:
             return tuple({report.reason: report for report in self._by_server.values()}.values())

@@ -1,12 +1,12 @@
-"""Sends the messages with which a lab's first machine finds out and changes which machine the servers follow.
+"""Queries and changes which machine a lab's servers follow.
 
 A server *follows* the first machine whose broker, proxy and reference it uses. `core.take_over` decides what to send,
 and docs/design/take-over.md has the rules. There are two messages:
 
-- A *question* asks a server which first machine it follows; asking all servers is a *survey*. It needs the cluster's
-  `key`, which every server has.
-- A *call* tells a server to follow a certain machine. It also needs the `teacher`'s key, so that a student's machine
-  cannot redirect the servers.
+- A *question* asks a server which first machine it follows; asking all servers is a *survey*. It requires the cluster
+  key, which every server has.
+- A *call* tells a server to follow a given machine. It also requires the teacher's key, so that a student's machine
+  can't redirect the servers.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from coreto.net.sockets import AddressError, Context, connected_socket, send
 from coreto.wire.server_list import take_server_list
 
 REPLY_TIMEOUT_MS = 2000
-"""Maximum wait for the reply to a question or a call, in milliseconds."""
+"""Timeout for a question or a call."""
 _ROLE_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE, "journal": ports.JOURNAL}
 
 
@@ -42,18 +42,17 @@ def roles_at(host: str, base_port: int) -> dict[str, str]:
 
 
 def new_tie_break() -> str:
-    """Return the random text that decides between two machines that take over at the same time."""
+    """Return a random string that breaks the tie if two machines take over at the same time."""
     return secrets.token_hex(8)
 
 
 def sealing_key(teacher: ClusterKey) -> TeacherKey:
-    """Return the teacher's key in the form in which `core.take_over` signs (seals) the description of a first
-    machine."""
+    """Convert the teacher's key to the form that `core.take_over` uses to sign (seal) a first machine's description."""
     return TeacherKey(teacher.public.decode(), teacher.secret)
 
 
 def ask_whom_they_follow(context: Context, key: ClusterKey, servers: Mapping[str, str]) -> dict[str, FirstMachine]:
-    """Return the answer of each server that gives one. `servers`: their addresses, by name."""
+    """Return the answers of the servers that respond. `servers` maps names to addresses."""
     with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
         replies = pool.map(lambda address: _exchange(context, address, WHOM_DO_YOU_FOLLOW, key), servers.values())
         answers = dict(zip(servers, map(decode_command, replies), strict=True))
@@ -63,7 +62,7 @@ def ask_whom_they_follow(context: Context, key: ClusterKey, servers: Mapping[str
 def _exchange(
     context: Context, address: str, message: bytes, key: ClusterKey, teacher: ClusterKey | None = None
 ) -> bytes:
-    """Return the reply from a server's port for peers; it is empty if none arrives."""
+    """Return the reply from a server's peer port, or an empty reply on timeout."""
     # The prefix of the routing id marks a connection that uses the teacher's key.
     connection_name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
     try:
@@ -96,7 +95,7 @@ class _Server(NamedTuple):
 
 
 class LabServerCaller:
-    """Finds, asks and calls the servers of a lab. Its methods wait for the network, and belong to one thread."""
+    """Finds, queries and calls a lab's servers. Its methods block on the network, and aren't thread-safe."""
 
     def __init__(self, context: Context, key: ClusterKey, teacher: ClusterKey) -> None:
         self._context = context
@@ -104,17 +103,17 @@ class LabServerCaller:
         self._teacher = teacher
         self._directory = Directory()
         self._known_names: dict[str, str] = {}
-        """The name of each server that has answered, by address, the most recent last. They are remembered because the
-        coordinator forgets a learner that has lost contact, and such a server must still be called."""
+        """The name of each server that has answered, by address, most recent last. The coordinator forgets a learner
+        that has lost contact, but we must still call it."""
         self._surveyed_addresses: dict[str, str] = {}
         """The addresses of the latest survey, by name."""
         self.is_stopped = False
-        """Set this from any thread, and a survey ends early."""
+        """Set this from any thread to end a survey early."""
 
     def survey(self, own_addresses: Sequence[str], seeds: Sequence[str]) -> Survey:
-        """Ask the voters, and every other server that answers or has answered before, whom they follow.
+        """Ask which machine they follow: the voters, and every other server that responds or has responded before.
 
-        `own_addresses`: those of this machine's servers. `seeds`: other addresses that may lead to the lab.
+        `own_addresses`: the local servers. `seeds`: other addresses that may lead to the lab.
         """
         voters = self._ask_voters(own_addresses)
         self._remember_live_servers([*own_addresses, *seeds])
@@ -135,7 +134,7 @@ class LabServerCaller:
         return {server.name_in_survey(voters): server.address for server in servers}
 
     def call(self, calls: Sequence[CallServer]) -> None:
-        """Send calls to servers that the latest survey has named."""
+        """Send calls to servers found by the latest survey."""
 
         def call_one(call: CallServer) -> None:
             address = self._surveyed_addresses[call.server]

@@ -1,9 +1,9 @@
 """Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`).
 
-The server learns which machine is the first in two ways: by a *greeting* from the machine to which it has connected, or
-by a *call* from a machine that has taken over. The state machine `FirstMachineFollower` decides whether to believe
-them. This driver stores the result in `lab.json`, and turns it into a `Follow` command, which makes the server use that
-machine's broker, proxy and reference.
+A server learns which machine is first in two ways: from a *greeting* by the machine that it connects to, or from a
+*call* by a machine that has taken over. The `FirstMachineFollower` state machine decides whether to trust them. This
+driver stores the result in `lab.json`, and turns it into a `Follow` command that makes the server use that machine's
+broker, proxy and reference.
 """
 
 from __future__ import annotations
@@ -26,15 +26,14 @@ class FollowerDriver:
     def __init__(
         self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
     ) -> None:
-        """`own_rate`: the server's `--client-rate`; with None, it uses the first machine's. `on_change` is called when
+        """`own_rate`: the server's `--client-rate`, or None to use the first machine's. `on_change` is called when
         `follow_command` or `host` may have changed."""
         self._file = file
         self._follower = follower
         self._own_rate = own_rate
         self._on_change = on_change
         self._has_moved = False
-        """Whether the server was ever told to reconnect, so that the `--host` of its command does not count any
-        more."""
+        """Whether the server was ever told to reconnect, which overrides its `--host` flag."""
         self._lock = threading.Lock()
 
     @property
@@ -60,8 +59,7 @@ class FollowerDriver:
         self._handle(lambda follower: follower.on_greeting(first))
 
     def on_call(self, message: bytes) -> bytes:
-        """Handle a message from a connection with the teacher's key. Return an empty reply, which only ends the
-        caller's wait."""
+        """Handle a message from a connection that has the teacher's key. The empty reply only unblocks the caller."""
         if isinstance(caller := decode_command(message), FirstMachine):
             self._handle(lambda follower: follower.on_call(caller, time.monotonic()))
         return b""

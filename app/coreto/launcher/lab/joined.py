@@ -1,13 +1,13 @@
-"""The journal's port of `coreto up`: receives the events of joined servers, and answers requests for the journal.
+"""The journal port of `coreto up`: receives events from joined servers, and answers journal queries.
 
-A joined server reports its events here, and gets the injected faults on the same connection; `launcher.lab.reporting`
-is its side. So the journal and the injector can treat it like a role of this process.
+A joined server reports its events here, and receives injected faults on the same connection; `launcher.lab.reporting`
+is the other end. The journal and the injector can therefore treat it like a local role.
 
-A *report* is a numbered batch of a server's events. The server repeats it until it is confirmed, and also reports when
-it has no events, as a sign of life. An *incarnation* is a random id for one run of its program.
+A *report* is a numbered batch of events. The server resends it until it is confirmed, and sends empty reports as
+heartbeats. An *incarnation* is a random id for one run of the server's program.
 
-Only programs with the cluster key can report. If the cluster has no key, because it is only on loopback, only programs
-of the same user can. Anybody who can reach the port can read the journal and the active faults.
+Only programs with the cluster key can report. A loopback-only cluster has no key, and accepts reports only from the
+same user's programs. Anyone who can reach the port can read the journal and the active faults.
 """
 
 from __future__ import annotations
@@ -39,19 +39,19 @@ from coreto.net.worker import PAUSE, RESUME, STOP, Worker
 from coreto.wire.codec import MALFORMED
 
 JOINED_MAX = 128
-"""Maximum joined servers at the same time."""
+"""Maximum number of joined servers at one time."""
 REPORT_TIMEOUT = 5.0
 """A server that has not reported for this many seconds counts as having left."""
 INCARNATIONS_MAX = 1024
-"""Maximum report numbers that are remembered, one for each run of a joined server."""
+"""How many runs of joined servers to remember a report number for."""
 REQUESTS_RATE = 5.0
 """Maximum requests per second from one connection; further ones get no reply."""
 REQUESTS_MAX = 200
-"""Maximum requests that wait for a reply; the oldest are dropped first."""
+"""Maximum queued requests; the oldest are dropped first."""
 PAUSE_FACTOR = 3.0
-"""The pause after a reply is this many times as long as the work for the reply."""
+"""The pause after a reply, as a multiple of the time it took to compute."""
 DRAIN_MAX = 64
-"""Maximum messages that are read from one socket in one turn."""
+"""Maximum messages read from one socket per turn."""
 
 
 class ReportListener(Protocol):
@@ -61,10 +61,10 @@ class ReportListener(Protocol):
         """Record an event."""
 
     def on_mark(self, name: str, number: int) -> None:
-        """Record that a server has carried out all commands up to the `Mark` with this number."""
+        """Record that a server has executed all commands up to this `Mark`."""
 
     def on_server_changed(self, name: str) -> None:
-        """Handle a change of a joined server: it joined, started, stopped or left."""
+        """Called when a joined server arrives, starts, stops or leaves."""
 
     def answer(self, request: Events | InForce) -> dict[str, Any]:
         """Answer a request for the journal or the active faults; the sender is not authenticated."""
@@ -122,7 +122,7 @@ class JoinedServerHandle:
 
 
 class _ReportingServer(msgspec.Struct):
-    """A joined server, and the connection on which it has last reported."""
+    """A joined server, and the connection that it last reported on."""
 
     server: JoinedServerHandle
     incarnation: str
@@ -131,7 +131,7 @@ class _ReportingServer(msgspec.Struct):
 
 
 class JoinedServers(Worker):
-    """Receives the reports of joined servers, and answers requests for the journal."""
+    """Receives reports from joined servers, and answers journal queries."""
 
     def __init__(
         self,
@@ -142,8 +142,8 @@ class JoinedServers(Worker):
         reserved_names: Collection[str],
         listener: ReportListener,
     ) -> None:
-        """`owner`: the secret by which programs of this user recognise each other; it is used only without a `key`.
-        `reserved_names`: names that a joined server cannot have."""
+        """`owner`: the secret that authenticates this user's programs; used only if there is no `key`.
+        `reserved_names`: names that a joined server can't use."""
         super().__init__("journal", context)
         self._addresses = addresses
         self._key = key
@@ -159,7 +159,7 @@ class JoinedServers(Worker):
         """The port for programs without the key, or None if the cluster has no key."""
         self._rate_limit: RateLimit[None] = RateLimit(REQUESTS_RATE)
         self._requests: deque[tuple[Socket, Route, Events | InForce]] = deque(maxlen=REQUESTS_MAX)
-        """The requests that wait for their reply, each with the socket and the route on which to send it."""
+        """The queued requests, each with the socket and route for its reply."""
         self._next_reply_at = 0.0
 
     def find(self, name: str) -> JoinedServerHandle | None:
@@ -168,8 +168,8 @@ class JoinedServers(Worker):
         return contact.server if contact else None
 
     def open(self) -> None:
-        """Bind the port of the journal. If the cluster has a key, also bind a second port, which requires the key."""
-        # `_report_socket` is the port that accepts reports. "--base-port" is the flag that an error names.
+        """Bind the journal port. If the cluster has a key, also bind a second port that requires it."""
+        # `_report_socket` is the port that accepts reports. "--base-port" is the flag to mention in an error.
         if self._key is None:
             inner = inner_socket(self._context, zmq.ROUTER, self._addresses, "--base-port", None, guard=self.guard)
             inner.router_handover = True  # a server reconnects, perhaps before its old connection is closed here
@@ -249,8 +249,7 @@ class JoinedServers(Worker):
         return new_contact
 
     def _on_line(self, server: JoinedServerHandle, line: bytes) -> None:
-        """Handle one item of a report: an event, or the confirmation that the commands up to a `Mark` are carried
-        out."""
+        """Handle one item in a report: an event, or the confirmation of a `Mark`."""
         match read_line(line):
             case Event(lane=lane) as event if lane == server.name:  # a server may report only its own events
                 self._listener.on_event(event)
@@ -276,7 +275,7 @@ class JoinedServers(Worker):
         socket, route, request = self._requests.popleft()
         try:
             reply = msgspec.msgpack.encode(self._listener.answer(request))
-        except Exception as error:  # of any kind: only this request fails; anybody may have sent it, so no details
+        except Exception as error:  # only this request fails; the sender could be anyone, so give no details
             log_crash(error)
             reply = msgspec.msgpack.encode({"error": "failed", "fields": {"reason": type(error).__name__}})
         send(socket, (*route, reply))

@@ -1,7 +1,7 @@
-"""What `coreto up` needs once other machines can reach it: its keys, and the driver of its `Claimant`.
+"""What `coreto up` needs once other machines can reach it: its keys, and a driver for its `Claimant`.
 
-The `Claimant` (see `core.take_over`) is the state machine with which this machine claims to be the lab's first machine.
-It works in *rounds*, of these steps (docs/design/take-over.md):
+The `Claimant` (see `core.take_over`) is the state machine that claims the role of first machine. Each of its *rounds*
+has these steps (docs/design/take-over.md):
 
 1. A *survey* asks every server which first machine it follows.
 2. If another machine has taken over, this one steps down. Any change is stored in `lab.json`.
@@ -29,8 +29,8 @@ from coreto.net.zap_handler import ZapHandler
 
 
 class ClaimantDriver:
-    """The part of `coreto up` that faces the other machines of a lab. It belongs to the control thread, and leaves
-    every wait for the network to a thread of its own."""
+    """The part of `coreto up` that talks to the other lab machines. It runs in the control thread, and does all
+    blocking network calls in a separate thread."""
 
     def __init__(
         self, context: Context, folder: Path, cluster: str, on_survey: Callable[[], None], notify: Callable[[str], None]
@@ -40,7 +40,7 @@ class ClaimantDriver:
         self._on_survey = on_survey
         self._key = own_key(folder)
         teacher_key = own_key(folder, TEACHER_KEY_FILE)
-        # For a folder that has never served a lab: no take-over yet (generation 1), and no address until `describe`.
+        # The state of a folder that is new to labs: no takeover yet (generation 1), and no address until `describe`.
         initial_state = LabState(
             FirstMachine(cluster, host="", base_port=0, client_rate=0.0, teacher="", generation=(1, new_tie_break()))
         )
@@ -64,7 +64,7 @@ class ClaimantDriver:
 
     @property
     def membership(self) -> LabMembership:
-        """This machine's part in the lab now, for the description of the cluster."""
+        """This machine's current role in the lab, for the cluster description."""
         state = self._state
         first = state.first
         follow_command = Follow("", roles_at(first.host, first.base_port), first.client_rate, first)
@@ -88,7 +88,7 @@ class ClaimantDriver:
         """End the current round if its answers have arrived, or begin the next one if it is due. For the arguments, see
         `LabServerCaller.survey` and `Claimant.on_survey`."""
         while self._calls and self._calls[0].done():
-            self._calls.popleft().result()  # raises its error
+            self._calls.popleft().result()  # re-raises any error
         if self._survey is not None and self._survey.done():
             survey = self._survey
             self._survey = None

@@ -1,13 +1,12 @@
-"""The side of a cluster that faces other programs and machines: its keys, the journal's port, and the calls to the
-servers of a lab.
+"""A cluster's interface to other programs and machines: its keys, the journal port, and calls to the lab's servers.
 
-- `JoinedServers` is the journal's port, at which joined servers report their events. It exists unless the cluster has
-  no TCP ports, or this machine has a successor.
-- The *claimant* (`ClaimantDriver`) exists only in a lab. It regularly asks the servers which machine they treat as the
-  first one. So it finds out if another machine has taken over. Otherwise it *calls* the servers: it tells them to use
-  this machine's broker, proxy and reference.
+- `JoinedServers` is the journal port, where joined servers report their events. It exists unless the cluster has no TCP
+  ports or another machine has taken over.
+- The *claimant* (`ClaimantDriver`) exists only in a lab. It periodically asks the servers which machine they consider
+  first, to detect a takeover. If there was none, it *calls* the servers, telling them to use this machine's broker,
+  proxy and reference.
 
-The *control thread* is the launcher's thread that changes the cluster. Other threads pass jobs to it with `submit`.
+The *control thread* is the launcher thread that changes the cluster. Other threads pass jobs to it with `submit`.
 """
 
 from __future__ import annotations
@@ -48,8 +47,8 @@ class _JournalBinding(NamedTuple):
 
 
 class OtherMachines:
-    """Starts and stops the journal's port and the claimant to match the description. For each new description, call
-    `prepare` before the supervisor changes the roles, and `follow` after that."""
+    """Starts and stops the journal port and the claimant to match the description. For each new description, call
+    `prepare` before the supervisor changes the roles, and `follow` afterwards."""
 
     def __init__(
         self,
@@ -68,17 +67,17 @@ class OtherMachines:
         self._submit = submit
         self._claimant: ClaimantDriver | None = None
         self._stored_addresses_and_rate: tuple[ports.Addresses, float] | None = None
-        """The addresses and the client rate that `lab.json` has."""
+        """The addresses and client rate stored in `lab.json`."""
         self._successor = ""
         """The successor that the user was last told about."""
         self._journal: JoinedServers | None = None
         self._journal_binding: _JournalBinding | None = None
         self._is_journal_down = False
-        """Whether the journal's thread has failed, and has not been restarted yet."""
+        """Whether the journal thread has crashed and hasn't been restarted yet."""
 
     def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Load the keys if the cluster is open, and bind the journal's port anew if its address or key has changed.
-        Return the description with `lab` filled in. Raise `ExplainedError` if the keys or the port cannot be used."""
+        """Load the keys if the cluster is open, and rebind the journal port if its address or key has changed. Return
+        the description with `lab` filled in. Raise `ExplainedError` if the keys or the port are unusable."""
         cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
         # `inproc` is ZeroMQ's transport inside one process: such a cluster has no TCP ports.
         has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
@@ -99,7 +98,7 @@ class OtherMachines:
         return cluster
 
     def follow(self, cluster: ClusterDescription) -> None:
-        """Tell the other machines about a description that the roles match now."""
+        """Announce a description to the other machines, once the roles match it."""
         if cluster.lab is None:
             self._leave_lab()
         if self._claimant is None:
@@ -109,17 +108,16 @@ class OtherMachines:
         if cluster.successor != self._successor:
             self._successor = cluster.successor
             self._events.notify(replaced_notice(cluster.successor))
-            # A replaced machine runs no broker, so its start must not wait for one.
+            # A replaced machine runs no broker, so startup must not wait for one.
             self._events.ready.set()
 
     def check_take_over(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Let the claimant do its next step, and return the description with its latest `membership`. That has a
-        successor if another machine has taken over."""
+        """Advance the claimant, and return the description with its latest `membership`, which names a successor if
+        another machine has taken over."""
         if self._claimant is None or cluster.lab is None:
             return cluster
         own_addresses = list(endpoints(cluster).servers.values())
-        # Further addresses at which to ask for the lab's servers: the first machine's broker, and after `--take-over`
-        # the servers that were found then.
+        # Other places to ask for the lab's servers: the first machine's broker, and any servers found by `--take-over`.
         seeds = [cluster.lab.follow_command.roles["broker"], *cluster.seeds]
         self._claimant.poll(own_addresses, seeds, self._supervisor.server_names(), time.monotonic())
         return replace(cluster, lab=self._claimant.membership)
@@ -146,8 +144,7 @@ class OtherMachines:
         self._leave_lab()
 
     def _enter_lab(self, cluster: ClusterDescription) -> LabMembership:
-        """Create the claimant if there is none, keep `lab.json` up to date, and return this machine's place in the
-        lab."""
+        """Create the claimant if necessary, update `lab.json`, and return this machine's role in the lab."""
         assert cluster.data is not None
         if self._claimant is None:
             from coreto.launcher.lab.opening import ClaimantDriver  # a cluster on one computer starts faster without it
@@ -173,7 +170,7 @@ class OtherMachines:
             claimant.close()
 
     def _journal_failed(self, failure: ThreadError) -> None:
-        """Restart the journal's crashed thread, unless it has crashed too often lately: then report the failure."""
+        """Restart the crashed journal thread, or report the failure if it has crashed too often recently."""
         if self._restarts.admit("journal", time.monotonic()):
             self._events.notify(str(failure))
             self._submit(self._restart_journal)
@@ -201,18 +198,18 @@ class OtherMachines:
         self._supervisor.on_event(event)
 
     def on_mark(self, name: str, number: int) -> None:
-        """A joined server has carried out all the commands that were sent before the `Mark` with this number."""
+        """Record that a joined server has executed all commands up to this `Mark`."""
         self._supervisor.on_mark(name, number)
 
     def on_server_changed(self, name: str) -> None:
         self._submit(partial(self._joined_changed, name))
 
     def answer(self, request: Events | InForce) -> dict[str, Any]:
-        """Reply to a request at the journal's port: for the faults in force, or for recorded events."""
+        """Answer a journal port request for the active faults or recorded events."""
         # The sender is not authenticated, so the reply must not contain anything private.
         if isinstance(request, InForce):
             return dict(msgspec.to_builtins(self._supervisor.snapshot.faults))
-        if request.traffic:  # somebody watches the messages, so record the heartbeats too for a while
+        if request.traffic:  # someone is watching the messages, so record heartbeats too for a while
             self._submit(self._supervisor.record_heartbeats)
         return {"events": msgspec.to_builtins(self._events.select(request))}
 

@@ -1,7 +1,7 @@
-"""Decides at which IP address other machines reach a cluster.
+"""Chooses the IP address that other machines use to reach a cluster.
 
-The address changes when the user chooses another for invitations (/invite), or when the computer gets a new one.
-`poll`, `choose` and `open` do not change the roles: they return a new description, which `Cluster` then applies.
+The address changes when the user picks another one with /invite, or when the computer gets a new one. `poll`, `choose`
+and `open` don't change the roles: they return a new description for `Cluster` to apply.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class OwnNetwork:
         self._monitor = self._new_monitor()
 
     def follow(self, addresses: Addresses) -> None:
-        """Record the addresses that the roles use now, and watch those from now on."""
+        """Record the roles' current addresses, and start monitoring them."""
         if addresses != self._addresses:
             self._addresses = addresses
             self._monitor = self._new_monitor()
@@ -42,11 +42,11 @@ class OwnNetwork:
 
     @property
     def warnings(self) -> tuple[Event, ...]:
-        """The current problems of this computer: a lost address, or a nearly full disk."""
+        """This computer's current problems: a lost address, or a nearly full disk."""
         return tuple(self._monitor.warnings.values())
 
     def poll(self, cluster: ClusterDescription, now: float) -> ClusterDescription:
-        """Record what has changed on this computer. Return the description that fits its address now."""
+        """Record any changes on this computer, and return a description with its current address."""
         for event in self._monitor.poll(now):
             self._record_event(event)
             if isinstance(event, AddressChanged) and event.host not in ("", event.former):
@@ -86,8 +86,8 @@ class OwnNetwork:
 
     @cached_property
     def _room_address(self) -> RoomAddress:
-        """Tracks this computer's address in the classroom's network. It is created at its first use, so that a cluster
-        that stays on loopback never has to list the network interfaces."""
+        """Tracks this computer's address on the classroom network. Created lazily, so that a loopback-only cluster
+        never has to list the network interfaces."""
         return self._addresses.room_address()
 
     def _new_monitor(self) -> HostMonitor:

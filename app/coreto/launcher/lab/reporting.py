@@ -1,13 +1,13 @@
-"""Reports the events of a joined server to `coreto up`, and applies the faults that are injected there.
+"""Reports a joined server's events to `coreto up`, and applies the faults injected there.
 
-This is the server's side; `launcher.lab.joined` is that of `coreto up`.
+This is the server's end; `launcher.lab.joined` is the other.
 
-- A *report* is a numbered batch of *lines*: events, and confirmations of the injector's marks. One report is in flight
-  at a time. It is repeated until it is confirmed, so its events are not lost while the network is down.
-- If none is confirmed for `ALONE_SECONDS`, the server is *alone*. It ends its injected faults, because nobody could end
-  them from the other computer.
-- If the network or `coreto up` is slow, events about messages are dropped; the server itself never waits.
-- Each confirmation has the other computer's time, so the server converts the times of its events to that clock
+- A *report* is a numbered batch of *lines*: events, and confirmations of the injector's marks. Only one report is in
+  flight at a time. It is resent until it is confirmed, so its events survive a network outage.
+- If nothing is confirmed for `ALONE_SECONDS`, the server is *alone*. It clears its injected faults, since nobody could
+  clear them from the other computer.
+- If the network or `coreto up` is slow, message events are dropped; the server itself never blocks.
+- Each confirmation includes the other computer's time, and the server converts its event timestamps to that clock
   (Cristian's algorithm).
 """
 
@@ -40,23 +40,22 @@ workers."""
 REPORT_SECONDS = 0.1
 """Minimum seconds between two reports."""
 REPEAT_SECONDS = 1.0
-"""Seconds without a confirmation after which a report is sent again; also the longest pause between two reports."""
+"""An unconfirmed report is resent after this many seconds. This is also the longest interval between reports."""
 ALONE_SECONDS = 10.0
 """After this many seconds without a confirmation, a server ends its injected faults."""
 SUSPENDED_SECONDS = 3 * REPEAT_SECONDS
 """A longer gap between two turns means that this program was suspended."""
 LINES_MAX = 10_000
-"""Maximum lines that wait for a report; the oldest are dropped first."""
+"""Maximum queued lines; the oldest are dropped first."""
 LINES_PER_REPORT = 1_000
-"""Maximum lines of one report."""
 MESSAGES_PER_REPORT = 300
-"""Maximum events about messages in one report; further ones are dropped."""
+"""Maximum message events per report; the rest are dropped."""
 CONGESTED_MESSAGES = 10
 """The same after a report had to be repeated. The limit then doubles with each prompt confirmation."""
 READINGS_MAX = 60
-"""Maximum readings of the other clock that are compared."""
+"""How many readings of the remote clock to compare."""
 DRAIN_MAX = 64
-"""Maximum messages that are read in one turn."""
+"""Maximum messages read per turn."""
 INCARNATION_BYTES = 4
 """Random bytes in `EventBatch.incarnation`."""
 _WAKE = b""
@@ -66,13 +65,13 @@ Line = AnyEvent | ChildMarked
 
 
 class EventBatch(msgspec.Struct, frozen=True):
-    """The events of a server since its previous report."""
+    """A server's events since its previous report."""
 
     name: str
     incarnation: str = msgspec.field(name="life")
     """A random id for this run of the program. It stays the same when the server inside is killed and restarted."""
     number: int
-    """Counts the reports of this run; a repeated report has the same number."""
+    """The sequence number within this run; a resent report keeps its number."""
     is_running: bool = False
     """False while the server is killed or stopped, and its program waits for `START`."""
     lines: list[msgspec.Raw] = []
@@ -82,7 +81,7 @@ class EventBatch(msgspec.Struct, frozen=True):
 
 
 class Reporting(Worker):
-    """The connection of a joined server to `coreto up`. `record` and `report_mark` are for any thread."""
+    """A joined server's connection to `coreto up`. `record` and `report_mark` are thread-safe."""
 
     def __init__(
         self,
@@ -107,10 +106,10 @@ class Reporting(Worker):
         """Number of events about messages that may still be recorded before the next report."""
         self._is_running = False
         self._is_idle = False
-        """Whether the thread sleeps because there is nothing to report."""
+        """Whether the thread is sleeping because there is nothing to report."""
         self._report = EventBatch(name, self._incarnation, 0)
-        """The latest report. The first one has no events, because their times cannot be converted before a confirmation
-        has brought the other computer's time."""
+        """The latest report. The first one has no events, because their timestamps can't be converted until a
+        confirmation provides the remote time."""
         self._essential_lines: list[msgspec.Raw] = []
         """The lines of `_report` that are not about messages."""
         self._is_confirmed = False
@@ -119,7 +118,7 @@ class Reporting(Worker):
         self._confirmed_at = self._last_turn_at = time.monotonic()
         self._clock = RemoteClock()
         self._is_registered = False
-        """Whether `on_contact` has been called for the computer that gets the reports now."""
+        """Whether `on_contact` has been called for the computer that currently receives the reports."""
         self.on_contact: Callable[[], None] = lambda: None
         """Called in this worker's thread when `coreto up` first confirms that it knows of the running server."""
         self.on_alone: Callable[[], None] = lambda: None
@@ -139,7 +138,7 @@ class Reporting(Worker):
         self._wake()
 
     def report_mark(self, number: int) -> None:
-        """Report that the server has carried out all commands up to the `Mark` with this number."""
+        """Report that the server has executed all commands up to this `Mark`."""
         self._lines.append(ChildMarked(number))
         self._wake()
 
@@ -168,8 +167,8 @@ class Reporting(Worker):
         )
 
     def on_message(self, message: bytes) -> None:
-        """Handle a command that another thread has given to `send_command`. Any but `_WAKE` is the address of the new
-        first machine after a take-over: report to that one from now on."""
+        """Handle a command from `send_command`. Anything other than `_WAKE` is the address of a new first machine,
+        which receives the reports from now on."""
         if message == _WAKE:
             return
         self._address = with_host(self._address, message.decode())
@@ -180,7 +179,7 @@ class Reporting(Worker):
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next report is due."""
-        # Set this before looking at the lines. A line that another thread adds after the look then wakes this thread.
+        # Set this before checking for lines, so that a line added just after the check wakes this thread.
         self._is_idle = self._is_confirmed
         if self._is_confirmed and (self._lines or self.is_running != self._report.is_running):
             self._is_idle = False
@@ -188,7 +187,7 @@ class Reporting(Worker):
         return self._sent_at + REPEAT_SECONDS
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Carry out commands, send a report if one is due, and notice if the server is alone."""
+        """Execute commands, send a report if one is due, and detect whether the server is alone."""
         # If this program was suspended, the missing confirmations say nothing about `coreto up`. Give it half of
         # `ALONE_SECONDS` to answer.
         if now > self._last_turn_at + SUSPENDED_SECONDS:
@@ -213,7 +212,7 @@ class Reporting(Worker):
                 self.on_alone()
 
     def close(self) -> None:
-        """Send the last report, without waiting for its confirmation. It gets `REPORT_SECONDS` to leave."""
+        """Send the last report without waiting for confirmation, allowing `REPORT_SECONDS` for it to go out."""
         self._socket.linger = int(REPORT_SECONDS * 1000)
         self._send_next_report(time.monotonic(), ends=True)
 
@@ -241,8 +240,8 @@ class Reporting(Worker):
         self._send_report(now)
 
     def _repeat_report(self, now: float) -> None:
-        """Leave out the events about messages. On a narrow link the first copy is still on its way, and full copies
-        would pile up behind it, in front of the events that explain the trouble."""
+        """Omit the message events. On a slow link the first copy is still in transit, and full copies would pile up
+        behind it and delay the events that explain the problem."""
         if len(self._essential_lines) < len(self._report.lines):
             self._report = msgspec.structs.replace(self._report, lines=self._essential_lines)
             self._message_limit = CONGESTED_MESSAGES
@@ -273,7 +272,7 @@ class Reporting(Worker):
 
 
 class _ClockReading(NamedTuple):
-    """In seconds. The reading with the shortest round trip is the most exact, and sorts first."""
+    """Times are in seconds. The reading with the shortest round trip is the most accurate, and sorts first."""
 
     round_trip: float
     offset: float
@@ -300,6 +299,6 @@ class RemoteClock:
     def correct(self, event: Event) -> Event:
         """Return the event with its time converted to the other computer's clock."""
         offset = min(self._readings).offset if self._readings else 0.0
-        # A better reading may lower the offset, but the times of the events must not go back.
+        # A better reading may lower the offset, but event times must not go backwards.
         self._last_event_time = max(self._last_event_time, event.time + offset)
         return msgspec.structs.replace(event, time=self._last_event_time)

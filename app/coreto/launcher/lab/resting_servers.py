@@ -1,10 +1,10 @@
-"""Decides which servers of a lab's first machine do not run, because their votes went to other machines
+"""Decides which servers on a lab's first machine to stop, because their votes moved to other machines
 (docs/design/architecture.md §5).
 
-Such a server *rests*. If it ran on as a learner, it would add no safety, because another server on the same machine has
-the same log. And it would confuse the class, which would see five servers on three machines. No server relies on a
-resting one, because the servers of a lab find each other through the reference. A resting server keeps its files, and
-`/restart` or `/promote` starts it again.
+Such a server *rests*. Running it as a learner would add no safety, since another server on the same machine has the
+same log. It would also confuse the class, who would see five servers on three machines. Nothing depends on a resting
+server, because lab servers find each other through the reference. It keeps its files, and `/restart` or `/promote`
+starts it again.
 
 For example, the first machine begins with s1, s2 and s3. The teacher promotes s4 and s5 on other machines, and removes
 s2 and s3 from the voters. Then s2 and s3 rest.
@@ -27,13 +27,13 @@ from coreto.launcher.data.folder_contents import read_contents
 from coreto.net.sockets import Context
 
 POLL_SECONDS = 2.0
-"""Seconds between two requests for the voters."""
+"""Seconds between queries for the current voters."""
 STATUS_TIMEOUT_MS = 250
-"""Maximum wait for the status of a server on this machine."""
+"""Timeout for a local server's status."""
 
 
 def resting_among(own_names: Sequence[str], founders: Collection[str], voters: Collection[str]) -> set[str]:
-    """Return the servers of `own_names` that rest. `founders`: the cluster's first voters.
+    """Return the servers in `own_names` that should rest. `founders`: the cluster's initial voters.
 
     A founder rests if it has lost its vote, and some voter is on another machine. If all would rest, the first one
     runs, because phones and the teacher's prompt use only this machine's servers.
@@ -59,20 +59,20 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
 
 
 class RestingServers:
-    """Finds out who the voters are, and returns the description whose `resting` fits them. At the start, `read` takes
-    the voters from the files; later, `poll` asks the running servers."""
+    """Tracks the voters, and returns a description with the matching `resting` servers. At startup, `read` gets the
+    voters from the files; later, `poll` asks the running servers."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._woken_names: set[str] = set()
-        """The servers that the user has started. They run until they are removed again, or Coreto ends."""
+        """The servers that the user started. They run until they are removed again or Coreto exits."""
         self._proposed_voters: frozenset[str] = frozenset()
-        """The voters of the latest change that a coordinator has reported."""
+        """The voters in the latest membership change that a coordinator reported."""
         self._had_voters_elsewhere = False
         self._next_poll_at = 0.0
 
     def read(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Return the description that fits the logs in its folder. Call this while no server runs."""
+        """Return a description that matches the logs in its folder. Call this while no server is running."""
         if not _may_rest(cluster):
             return cluster
         assert cluster.data is not None
@@ -85,7 +85,7 @@ class RestingServers:
         return _with_resting_servers(cluster, own_names, [voter.name for voter in contents.config.voters], blank_names)
 
     def on_event(self, event: Event) -> None:
-        """Note a change of the voters. May be called from any thread."""
+        """Record a membership change. May be called from any thread."""
         if isinstance(event, MembersChanged):
             # A woken server that loses its vote may rest again. `poll` could miss that: the server may be promoted and
             # removed between two polls.
@@ -94,7 +94,7 @@ class RestingServers:
             self._woken_names.difference_update(former_voters - self._proposed_voters)
 
     def poll(self, cluster: ClusterDescription, now: float, is_running: Callable[[str], bool]) -> ClusterDescription:
-        """Return the description that fits the committed voters."""
+        """Return a description that matches the committed voters."""
         voters_may_have_changed = self._proposed_voters or self._had_voters_elsewhere
         if now < self._next_poll_at or not _may_rest(cluster) or not voters_may_have_changed:
             return cluster
@@ -104,11 +104,11 @@ class RestingServers:
         if not voters:
             return cluster
         own_names = [server.name for server in cluster.identities]
-        own_names.sort(key=lambda name: name not in running_addresses)  # if only one may run, keep one that runs
+        own_names.sort(key=lambda name: name not in running_addresses)  # if only one may run, prefer a running one
         return _with_resting_servers(cluster, own_names, voters, self._woken_names)
 
     def wake(self, cluster: ClusterDescription, name: str) -> ClusterDescription:
-        """Return the description in which a resting server runs."""
+        """Return a description in which this resting server runs."""
         self._woken_names.add(name)
         return replace(cluster, resting=tuple(other for other in cluster.resting if other != name))
 

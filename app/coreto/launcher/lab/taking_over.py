@@ -1,8 +1,8 @@
-"""Prepares a data folder, so that `coreto up` on it replaces the first machine of a running lab.
+"""Prepares a data folder so that `coreto up` can replace a running lab's first machine.
 
-Each first machine has a *generation*, a number that each take-over raises. The servers use the broker of the machine
-with the highest generation. They switch to it by themselves only if that machine has the teacher's key; otherwise
-people must restart them with its address. docs/design/take-over.md has the rules.
+Each first machine has a *generation*, which increases with every takeover. The servers use the broker on the machine
+with the highest generation. They switch automatically only if that machine has the teacher's key; otherwise they must
+be restarted with its address. docs/design/take-over.md has the rules.
 """
 
 from __future__ import annotations
@@ -34,13 +34,13 @@ from coreto.texts import ExplainedError, Sentence, _
 
 
 class TakeOverResult(NamedTuple):
-    """What the user must know after a take-over."""
+    """What to tell the user after a takeover."""
 
     live_servers: list[ListedServer]
     servers_follow: bool
-    """Whether the servers will follow by themselves."""
+    """Whether the servers will switch automatically."""
     warning: str
-    """Empty unless this machine now has so many voters that the others are no majority."""
+    """Empty unless this machine has so many voters that the others can't form a majority."""
 
 
 def take_over(
@@ -82,7 +82,7 @@ def take_over(
     answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
     first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)
-    # Only from here on is the folder changed.
+    # Nothing above has changed the folder.
     if teacher is not None:
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)
@@ -120,8 +120,8 @@ def gathered_votes_warning(
 
 
 def _ask_members(context: Context, live_servers: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:
-    """Ask the coordinator for the cluster id and the first voters. The request needs the key, so it also checks the
-    join code."""
+    """Ask the coordinator for the cluster id and the initial voters. The request needs the key, so this also validates
+    the join code."""
     coordinator = next((server for server in live_servers if server.coordinator), None)
     if coordinator is None:
         raise ExplainedError(
@@ -154,7 +154,7 @@ def _next_first_machine(
         return first_machine, teacher
     if given_key is not None:
         raise ExplainedError(_("No server accepts the code in --teacher: use the one that /invite teacher showed."))
-    # A teacher's key from the folder that the servers reject is no error: the lab may have got a new key since.
+    # It isn't an error if the servers reject the folder's teacher key: the lab may have a new key by now.
     return next_without_key(survey, own_claim, new_tie_break()), None
 
 
@@ -166,8 +166,8 @@ def _add_learner(
     used_names: set[str],
     base_port: int,
 ) -> None:
-    """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
-    wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
+    """Create a server whose name and rank are unused, even on the lost machine. If a server was wiped in this folder,
+    recreate it under its old name instead, so that it regains its vote (replication.md M5)."""
     assert discovery.initial_config is not None
     used_names |= {voter.name for voter in discovery.initial_config.voters} | contents.unusable.keys()
     used_ranks = {server.rank for server in live_servers}

@@ -1,7 +1,7 @@
-"""Collects the events of all roles of a running cluster.
+"""Collects the events from all roles in a running cluster.
 
-Each event is kept in a ring of the latest events, and passed on to a sink, such as a journal file. If the user should
-know about it, a notice is shown too (see `notices`), unless the event is outdated or repeats an earlier one.
+Each event is stored in a ring buffer and passed to a sink, such as a journal file. If the user should know about it, a
+notice is shown too (see `notices`), unless the event is stale or a duplicate.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ NEWS_SECONDS = 3.0
 
 
 class ClusterEvents:
-    """Any thread may call the methods."""
+    """Records events and shows their notices. Thread-safe."""
 
     def __init__(self, ring: EventRing, sink: Sink, notify: Callable[[str], None]) -> None:
         self._ring = ring
         self._sink = sink
         self.notify = notify
-        """Shows a sentence to the user."""
+        """Shows a message to the user."""
         self.note = Recorder("cluster", self.record).note
-        """Records an event of the launcher itself."""
+        """Records an event from the launcher itself."""
         self.troubles = StreamTroubles()
         """The servers' current problems with the NATS stream."""
         self.ready = threading.Event()
@@ -42,7 +42,7 @@ class ClusterEvents:
         self._is_short_of_files = False
 
     def record(self, event: Event) -> None:
-        """Record an event of a role."""
+        """Record an event from a role."""
         if isinstance(event, BrokerOpened):
             self.ready.set()
         is_news = True

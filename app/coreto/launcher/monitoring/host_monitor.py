@@ -1,4 +1,4 @@
-"""Watches the computer of a running cluster: sleep, clock, address and free disk space. Each change is reported once,
+"""Monitors a cluster's host for sleep, clock jumps, address changes and low disk space. Each change is reported once,
 as an event."""
 
 from __future__ import annotations
@@ -14,11 +14,10 @@ from coreto.net.advertised_address import RoomAddress
 from coreto.net.own_address import is_address, is_loopback
 
 POLL_SECONDS = 1.0
-"""Seconds between two checks."""
 JUMP_MIN_SECONDS = 1.0
-"""Minimum jump of the wall clock that is reported to the user, in seconds."""
+"""The smallest wall-clock jump that is reported to the user."""
 DISK_FULL_BYTES = 100 * 1024 * 1024
-"""With less free space than this, in bytes, the disk counts as full."""
+"""The disk is considered full if it has less free space than this."""
 DISK_LOW_BYTES = 1024 * 1024 * 1024
 DISK_MARGIN = 1.1
 """To leave the state `full` or `low`, the free space must exceed the limit by this factor. Otherwise a disk near a
@@ -38,9 +37,9 @@ class HostMonitor:
         find_free: Callable[[Path], int] = lambda folder: shutil.disk_usage(folder).free,
         address: RoomAddress | None = None,
     ) -> None:
-        """`role`: the role in the events. `folder`: a folder on the disk to watch, or None. `host`: the address at
-        which other computers reach this one; loopback is not watched. `follows`: whether the roles move to a new
-        address by themselves. `address` finds the current address; by default it begins with `host`."""
+        """`role`: the role to name in events. `folder`: any folder on the disk to monitor, or None. `host`: this
+        computer's public address; loopback isn't monitored. `follows`: whether the roles move to a new address
+        automatically. `address` finds the current address, starting from `host` by default."""
         self._role = role
         self._folder = folder
         self._host = self._last_seen_host = host
@@ -68,7 +67,8 @@ class HostMonitor:
         wall = wall_time(now)
         if wall is None:
             return
-        # The wall clock and the monotonic clock keep their distance, unless the computer sleeps or its time is set.
+        # The offset between the wall clock and the monotonic clock is constant, unless the computer sleeps or its time
+        # is set.
         jump = wall - now - self._wall_clock_offset
         if abs(jump) >= JUMP_MIN_SECONDS:
             self._wall_clock_offset += jump

@@ -1,5 +1,5 @@
-"""Turns events into *notices*: sentences that appear in the terminal without a command, such as the warning that a disk
-is nearly full. Most events have no notice."""
+"""Turns events into *notices*: messages that appear in the terminal unprompted, such as a warning that the disk is
+nearly full. Most events have no notice."""
 
 from __future__ import annotations
 
@@ -66,15 +66,15 @@ def notice(event: Event) -> str:
         case DiskRoom():
             return _(_DISK_NOTICES[event.state], folder=event.folder, room=event.free // 1024**2)
         case StreamTrouble(name=name, reason=reason, fields=fields):
-            # `reason` is the key of a sentence, and `fields` are its values. It is empty when the problem is over.
+            # `reason` is a message key, and `fields` fills its placeholders. It is empty once the problem has cleared.
             return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
         case _:
             return ""
 
 
 def first_machine_notice(event: Event) -> str:
-    """Like `notice`, for the terminal of `coreto up`. That also gets the events of joined servers, for which "this
-    machine" would be wrong, so these notices name the server instead."""
+    """Like `notice`, for the `coreto up` terminal. It also receives events from joined servers, where "this machine"
+    would be wrong, so these notices name the server instead."""
     if event.role != "server":
         return notice(event)
     match event:  # `lane` is the name of the server that has recorded the event
@@ -100,7 +100,7 @@ _SNAPSHOT_NOTICES = {
 
 
 def _tables_notice(event: SnapshotChanged | TablesDiscarded) -> str:
-    """Say that a server rebuilds its derived tables from its log, or gets a copy of another's (a snapshot)."""
+    """Report that a server is rebuilding its derived tables from its log, or receiving a snapshot."""
     if isinstance(event, TablesDiscarded):
         reason = _(DISCARD_REASONS.get(event.reason, DISCARD_REASONS["damaged"]))
         return _("{name} rebuilds its tables from its log: {why}. No message is lost.", name=event.name, why=reason)
@@ -109,7 +109,7 @@ def _tables_notice(event: SnapshotChanged | TablesDiscarded) -> str:
 
 
 def awaited_voters_notice(names: Sequence[str]) -> str:
-    """Say which voters a lab waits for, and what to do."""
+    """Report which voters a lab is waiting for, and what to do."""
     if not names:
         return _("The servers have no coordinator at the moment.")
     return _(

@@ -23,16 +23,15 @@ from coreto.net.system_blocks import no_contact_advice
 from coreto.texts import N_, _, plural
 
 FIRST_REMINDER_SECONDS = 5.0
-"""Seconds without a coordinator, or without the other servers of a new cluster, until this is reported."""
+"""How long to wait for a coordinator, or for a new cluster's other servers, before the first reminder."""
 BEHIND_MAX = 2_000
-"""Entries that the log of a healthy server may lack."""
+"""How many entries a healthy server's log may be missing."""
 REMINDER_GROWTH = 6
-"""Each reminder comes after this many times the wait for the previous one: 5 s, 30 s, 3 min, 18 min …"""
+"""The backoff factor between reminders: 5 s, 30 s, 3 min, 18 min …"""
 
 
 class ServerMessages:
-    """Reports the changes between two successive statuses of a server. Times are in seconds, from the monotonic
-    clock."""
+    """Reports changes between a server's successive statuses. Times are monotonic seconds."""
 
     def __init__(self, name: str, ports: Sequence[int]) -> None:
         """`ports`: the ports on which other servers must be able to reach this one."""
@@ -44,17 +43,17 @@ class ServerMessages:
         """When the server began to wait for other servers, or None if it is not waiting."""
         self._reminder_delay = FIRST_REMINDER_SECONDS
         self._is_behind = False
-        """Whether we have said that the server has fallen behind, and not yet that it has caught up."""
+        """Whether we have reported that the server fell behind, but not yet that it caught up."""
 
     def on_status(self, status: Mapping[str, Any], now: float, *, has_faults: bool = False) -> list[str]:
         """Return a notice for each change that this `status` shows. `has_faults`: whether network faults affect
         this server."""
-        # An empty status shows nothing, so it neither starts nor ends a wait.
+        # An empty status carries no information, so it neither starts nor ends a wait.
         if status.get("quorum") is not True:
             return self._waiting_reminders(status, now, has_faults=has_faults) if status else []
         waited_seconds = now - self._alone_since if self._alone_since is not None else 0.0
         notices = []
-        # A first contact is no reconnection, and a short gap is not worth a notice.
+        # The first contact isn't a reconnection, and a short gap isn't worth a notice.
         if waited_seconds >= FIRST_REMINDER_SECONDS and self._last_connected_status:
             notices.append(self._reconnected_notice(status, waited_seconds))
         self._alone_since = None
@@ -154,7 +153,7 @@ class ServerMessages:
         )
 
     def _vote_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        """Say whether the server votes: at its first contact, and whenever that changes."""
+        """Report whether the server is a voter: on first contact, and whenever that changes."""
         is_voter = self._is_voter(status)
         was_voter = self._is_voter(former_status)
         # A wiped server finds out only while it copies the log that it used to be a voter. Its notice then changes.
@@ -225,7 +224,7 @@ class ServerMessages:
         ]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
-        """Say once that the log lacks more than `BEHIND_MAX` entries, and once more when it lacks none."""
+        """Report once when the log falls more than `BEHIND_MAX` entries behind, and again when it has caught up."""
         missing_entries = status["missing"]
         if self._is_behind and not missing_entries and not status.get("awaits_snapshot"):
             self._is_behind = False

@@ -42,7 +42,7 @@ from coreto.wire.codec import MALFORMED
 from coreto.wire.log import Epoch
 
 FORMAT = 1
-"""Version of the layout of a backup; a newer one is refused."""
+"""The backup layout version; newer ones are refused."""
 
 
 _SERVERS = "servers"
@@ -88,7 +88,7 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
         contents = read_contents(offline.cluster) if servers and not offline.is_single else None
         if contents:
             refuse_blank_lab(contents)
-        # Demand a majority only if all voters belong in this folder (see the header).
+        # Require a majority only if all voters belong in this folder (see the module docstring).
         if not contents or not contents.voters_elsewhere:
             refuse_minority(data, servers, problems, single=offline.is_single)
         manifest = write_backup(servers, target, progress, single=offline.is_single)
@@ -96,10 +96,10 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
 
 
 def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[str]:
-    """Return the voters of a lab that are missing in a backup, if they are a majority. They could then commit writes by
-    themselves, which the backup lacks. Otherwise return an empty list.
+    """Return the lab voters that are missing from a backup, if they form a majority and so could have committed writes
+    that the backup lacks. Otherwise return an empty list.
 
-    `data`: the folder from which the backup was made, or the one into which it has just been restored.
+    `data`: the folder that was backed up, or the one that was just restored into.
     """
     # Every server of a restored cluster begins with the best log, so any one will do.
     name = "s1" if is_restored else manifest.best.folder
@@ -120,7 +120,7 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
 
 
 def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
-    """Copy these servers, each in the format that it has, to the new folder `target`."""
+    """Copy these servers to the new folder `target`, keeping each one's format."""
     created_at = datetime.now(UTC).isoformat(timespec="seconds")
     entries = tuple(
         BackedUpServer(

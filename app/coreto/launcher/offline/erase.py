@@ -1,13 +1,12 @@
-"""`coreto erase`: removes the texts of chosen messages from every file of a stopped cluster (docs/design/replication.md
-§9, M8).
+"""`coreto erase`: removes the text of selected messages from all of a stopped cluster's files
+(docs/design/replication.md §9, M8).
 
-The best log is copied without the texts (`store.erasure`), and begins a new cluster, as in a recovery. Then all older
-files are deleted. A server on another machine may still have the texts, but it cannot bring them back: it has the old
-cluster id, so the new cluster ignores its messages. The data folder remembers that id, and refuses such a server's
-files too.
+The best log is copied without that text (`store.erasure`) and becomes a new cluster, as in a recovery. All older files
+are then deleted. A server on another machine may still have the text, but can't bring it back: it has the old cluster
+id, so the new cluster ignores it. The data folder records that id, and refuses such a server's files too.
 
-The command may be killed at any moment. So the folder of the new servers contains a marker file, `erased`, until the
-old files are deleted. If the next `DataFolder.take` finds the marker, it finishes the deletion.
+The command may be killed at any time, so the new servers' folder contains an `erased` marker file until the old files
+are gone. If the next `DataFolder.take` finds the marker, it finishes deleting them.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from coreto.texts import _
 from coreto.wire.log import is_majority
 
 _REWRITTEN = "rewritten"
-"""The folder of the copy without the texts, inside the folder for new servers."""
+"""The subfolder of the staging folder that holds the erased copy."""
 
 
 def best_log(offline: OfflineFolder) -> tuple[FileSummary, list[str]]:

@@ -1,7 +1,7 @@
-"""Locks the data folder of stopped servers, and finds out which of them are usable.
+"""Locks a stopped cluster's data folder, and determines which servers are usable.
 
-The commands that work on files (backup, recover, reset, erase) begin here. The folder is that of a whole cluster
-(`coreto up`), of a single server (`coreto server`), or of a single reference (`coreto reference`).
+The offline commands (backup, recover, reset, erase) start here. The folder may belong to a whole cluster (`coreto up`),
+a single server (`coreto server`) or a single reference (`coreto reference`).
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class OfflineFolder:
         self.cluster.release()
 
     def server_folders(self) -> list[Path]:
-        """Return the folders of the servers; raise `FolderError` if there are none."""
+        """Return the server folders; raise `FolderError` if there are none."""
         folders = [self.path] if self.is_single else self.cluster.server_folders()
         if not folders:
             raise FolderError(
@@ -74,7 +74,7 @@ class OfflineFolder:
         return folders
 
     def _refuse_parent(self) -> None:
-        """Raise `FolderError` if this is no data folder itself, but the parent of the folders of single servers."""
+        """Raise `FolderError` if this isn't a data folder, but the parent of single servers' folders."""
         if self.is_single or (self.path / SERVERS).exists():
             return
         server_files = sorted(self.path.glob(f"*/{FILE_NAME}"))
@@ -90,7 +90,7 @@ class OfflineFolder:
 
     @property
     def has_stream(self) -> bool:
-        """Whether this is the folder of a cluster whose log is in a NATS stream."""
+        """Whether this cluster's log is in a NATS stream."""
         return not self.is_single and self.cluster.stream.exists()
 
     def refuse_stream(self) -> None:
@@ -107,7 +107,7 @@ class OfflineFolder:
     def _take(self) -> bool:
         """Lock the folder; return False if a server in it is running."""
         if not self.is_single:
-            # A server that runs as a program of its own can outlive the `coreto up` that started it.
+            # A server in a separate process can outlive the `coreto up` that started it.
             return self.cluster.take() and not any(
                 FolderLock(folder / SERVER_LOCK).is_held() for folder in self.cluster.server_folders()
             )
@@ -132,7 +132,7 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
     servers: list[FileSummary] = []
     problems: dict[str, str] = {}
     recoverable_error: StoreError | None = None
-    """The latest error that is no damage of a file, so that its server may be intact."""
+    """The latest error other than file damage, which means that its server may be intact."""
     remedy = Sentence("server_left_out")
     for folder in offline.server_folders():
         try:
@@ -172,7 +172,7 @@ def no_usable_server_error(folder: Path, problems: dict[str, str]) -> FolderErro
 
 
 def refuse_blank_lab(contents: FolderContents) -> None:
-    """Raise `FolderError` if all messages of this folder's lab are on other machines."""
+    """Raise `FolderError` if this lab's messages exist only on other machines."""
     if not contents.knows_voters:
         raise FolderError(
             _(
@@ -184,10 +184,10 @@ def refuse_blank_lab(contents: FolderContents) -> None:
 
 
 def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, str], *, single: bool) -> None:
-    """Raise `FolderError` if the usable servers are not a majority of the voters that the best log names.
+    """Raise `FolderError` unless the usable servers are a majority of the voters in the best log.
 
-    `servers` and `problems` come from `survey_servers`. With `single`, the folder is that of one server, and it is
-    enough that this one is usable.
+    `servers` and `problems` come from `survey_servers`. With `single`, the folder holds one server, which only has to
+    be usable.
     """
     if not servers:
         raise no_usable_server_error(data, problems)

@@ -1,4 +1,4 @@
-"""Moves the log of a stopped cluster from the disks of its servers to a NATS stream, or back (docs/en/jetstream.md).
+"""Moves a stopped cluster's log from its servers' disks to a NATS stream, or back (docs/en/jetstream.md).
 
 Both directions create a new cluster with the whole log, as a restore does (see `new_cluster`). The old files are
 kept.
@@ -60,9 +60,9 @@ def move_to_stream(
 def move_to_disk(
     offline: OfflineFolder, progress: Progress, notify: Callable[[str], None] = lambda message: None
 ) -> tuple[list[BootstrapRecord], int]:
-    """Move the log back to the disks of the servers; return the servers and the length of the log.
+    """Move the log back to the servers' disks; return the servers and the log's length.
 
-    If the stream is gone or older than the servers' files, those files have all that is left. `notify` reports that.
+    If the stream is gone or older than the servers' files, only those files are used, and `notify` reports it.
     """
     servers, problems = survey_servers(offline)
     if not servers:
@@ -97,7 +97,7 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
         store.persist(Persist(0, (TruncateFrom(index + 1),)))
 
     def append_message(sequence: int, batches: tuple[Batch, ...]) -> None:
-        """Check that a message of the stream continues the log, and store its batches with the new stream position."""
+        """Check that a stream message continues the log, and store its batches with the new stream position."""
         previous_batch = store.log.last_batch()
         next_index = previous_batch.last + 1 if previous_batch else 1
         chain = previous_batch.chain if previous_batch else 0
@@ -125,7 +125,7 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
 
 
 def _stream_messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
-    """Yield the whole log, in groups of batches that each fit into one message of the stream."""
+    """Yield the whole log, in groups of batches that each fit into one stream message."""
     batches: list[Batch] = []
     batch = log.batch_at(1)
     while batch is not None:

@@ -1,4 +1,4 @@
-"""Creates the servers of a new cluster from the file of one old server, for restore, recover, erase and move-log.
+"""Creates a new cluster's servers from one old server's file, for restore, recover, erase and move-log.
 
 Each new server gets a copy of the file, a new replica id and the new cluster id. With its old ids, a copy could break
 promises that the original has made since (see `store.copies`).
@@ -62,6 +62,5 @@ def populate(
 
 
 def part_of(report_total: Progress, step: int, step_count: int) -> Progress:
-    """Return a function that takes the progress of one step, and reports the progress of the whole operation. `step`:
-    the number of the step, from 0."""
+    """Return a callback that converts one step's progress into overall progress. `step` is zero-based."""
     return lambda fraction: report_total((step + fraction) / step_count)

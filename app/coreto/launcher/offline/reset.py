@@ -30,11 +30,11 @@ from coreto.texts import _
 from coreto.wire.log import is_majority
 
 REFERENCE = "reference"
-"""The name that stands for the reference in `reset`. No server can have it."""
+"""Refers to the reference in `reset`. No server can have this name."""
 
 
 class ResetResult(NamedTuple):
-    """What `reset` has done."""
+    """The outcome of `reset`."""
 
     wiped_names: list[str]
     """The names of the wiped folders."""
@@ -43,10 +43,10 @@ class ResetResult(NamedTuple):
 
 
 def reset(offline: OfflineFolder, names: Sequence[str], *, keeps_last_copy: bool = False) -> ResetResult:
-    """Delete the data of the servers with these names, or of all servers if no name is given.
+    """Delete the named servers' data, or all servers' if no names are given.
 
-    `keeps_last_copy`: whether to keep a backup in the data folder if no other server would be left with the data (see
-    `set_aside`), and to spare the earlier such backups. It is for scripts, which may name the wrong folder.
+    `keeps_last_copy`: if no other server would still have the data, keep a backup in the data folder (see `set_aside`),
+    and keep earlier backups of that kind too. This protects scripts that name the wrong folder.
     """
     folders = chosen_folders(offline, names)
     _refuse_foreign_files(folders)
@@ -71,7 +71,7 @@ def reset(offline: OfflineFolder, names: Sequence[str], *, keeps_last_copy: bool
 
 
 def is_only_voter(data: Path) -> bool:
-    """Whether the folder of `coreto server` holds the only voter of its cluster."""
+    """Whether a `coreto server` folder holds its cluster's only voter."""
     server = read_single(data).single
     return isinstance(server, UsableServer) and server.is_only_voter
 
@@ -122,7 +122,7 @@ def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
 
 
 def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
-    """Raise `FolderError` if a reset of these servers would leave the data on less than a majority of the voters."""
+    """Raise `FolderError` if resetting these servers would leave the data on less than a majority of the voters."""
     names_to_wipe = set(names) - {REFERENCE}
     if offline.is_single or not names_to_wipe:
         return
@@ -175,7 +175,7 @@ def _refuse_only_copy(offline: OfflineFolder, names_to_wipe: set[str]) -> None:
 
 
 def _server_name_in(folder: Path) -> str:
-    """Return the name of the server in a folder, or an empty string if its file does not tell."""
+    """Return the name of the server in a folder, or an empty string if it can't be read from the file."""
     try:
         identity = read_bootstrap_record(folder)
     except StoreError:

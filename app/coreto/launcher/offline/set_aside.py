@@ -1,13 +1,13 @@
 """Keeps a copy of servers that are about to be wiped, because they may have the last copy of acknowledged messages.
 
-The copy is a backup inside the data folder, so `coreto restore` makes a cluster from it. Unlike `coreto backup`, it
-takes the files as they are, even damaged ones.
+The copy is a backup inside the data folder, so `coreto restore` can create a cluster from it. Unlike `coreto backup`,
+it copies the files as they are, even if they are damaged.
 
     servers.old-s1-1/     s1, before `/restart s1 --blank-disk`
     servers.old-reset-1/  all servers, before a script ran `coreto reset`
 
-Nobody can know at the moment of a wipe whether the other voters still have their disks. So `blank_disk` always keeps a
-copy. It deletes the earlier copies of the same server only if that server has become a voter again since: it has then
+When a server is wiped, there is no way to know whether the other voters still have their disks, so `blank_disk` always
+keeps a copy. It deletes a server's earlier copies only if the server has since become a voter again. By then it has
 copied the whole log, so the new copy contains all their acknowledged messages.
 """
 
@@ -33,11 +33,11 @@ from coreto.texts import _
 from coreto.wire.log import POSITION_ZERO, Epoch, Position
 
 RESET_LABEL = "reset"
-"""The label of the copies that `coreto reset` keeps. Other copies have the name of their server as the label."""
+"""The label for copies made by `coreto reset`. Other copies are labelled with their server's name."""
 
 
 class _ServerFile(NamedTuple):
-    """What is known about the file of a stopped server. The defaults describe a file that cannot be read."""
+    """What is known about a stopped server's file. The defaults describe an unreadable file."""
 
     folder: Path
     cluster: str = ""
@@ -92,10 +92,10 @@ def how_to_restore(copy: Path | str) -> str:
 
 
 def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
-    """Return a sentence that advises restoring the best copy of a cluster, if the log of a copy goes beyond
-    `last_index`. Otherwise return an empty string.
+    """If a copy's log goes beyond `last_index`, return advice to restore the best copy. Otherwise return an empty
+    string.
 
-    `cluster`: its id, or an empty string if no server knows it.
+    `cluster`: the cluster id, or an empty string if no server knows it.
     """
     best_servers = {}
     for copy in sorted(data.glob(f"{OLD_SERVERS}*")):

@@ -1,7 +1,7 @@
-"""Brings the files of stopped servers to the newest format, and keeps a way back.
+"""Upgrades stopped servers' files to the newest format, keeping a backup for downgrades.
 
-An older program refuses a newer file. So before the first file changes, the best log is copied to a backup in the data
-folder, in its old format. The older program can restore it. Commands that only read a folder never upgrade it.
+Older versions refuse newer files. So before any file changes, the best log is backed up inside the data folder in its
+old format, which the older version can restore. Read-only commands never upgrade a folder.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from coreto.store.server import FILE_NAME, FORMAT, inspected, opened
 from coreto.texts import _
 
 QUIET_BYTES_MAX = 10 * 2**20
-"""An upgrade of larger files takes seconds, so it is announced."""
+"""Upgrading larger files takes seconds, so the user is notified."""
 
 
 def upgrade(data: Path, notify: Callable[[str], None]) -> None:
@@ -59,7 +59,7 @@ def _read_formats(folders: list[Path]) -> dict[Path, int]:
 
 
 def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str:
-    """Make the backup, and return what the user must know."""
+    """Make the backup, and return a notice for the user."""
     servers, _problems = survey_servers(offline)
     if not servers:
         return _(
@@ -72,7 +72,7 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     target = offline.path / f"{BEFORE_UPGRADE}{formats[best_server.folder]}"
     try:
         for old_backup in upgrade_copies(offline.path):
-            # These are left by an attempt that ended before it had upgraded any server, so they can be made again.
+            # These were left by an attempt that ended before upgrading any server, so they can be recreated.
             if old_backup == target or old_backup.name.startswith("."):
                 delete_own_files(old_backup)
     except OSError as error:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 
 def typed_program() -> str:
-    """Return `coreto` if a shell finds it. Otherwise return the path of the downloaded program, or of the command in
-    this Python's environment, as in a checkout."""
+    """Return `coreto` if it is on PATH. Otherwise return the path of the downloaded executable or, as in a checkout, of
+    the script in this Python environment."""
     if shutil.which("coreto"):
         return "coreto"
     if getattr(sys, "frozen", False):

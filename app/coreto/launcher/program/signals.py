@@ -1,12 +1,12 @@
-"""Turns signals, and failures of threads, into a request to stop. Only the program's entry installs this.
+"""Turns signals and thread crashes into a shutdown request. Only the entry point installs these handlers.
 
-In `up`, the single roles, `chat` and `bot`, a signal only requests the stop (see `stop_request`), so further signals
-cannot disturb the shutdown. But if the shutdown hangs, a later signal ends the program immediately. The other commands
-call `interrupt_on_signal`: the first signal then also raises an exception in the main thread, as Ctrl-C does in any
+In `up`, the single roles, `chat` and `bot`, a signal only requests shutdown (see `stop_request`), so further signals
+can't disrupt it. If shutdown hangs, though, a later signal exits immediately. The other commands call
+`interrupt_on_signal`, so that the first signal also raises an exception in the main thread, as Ctrl-C does in any
 Python program.
 
-Windows has no signal for a closed window. It calls a function of the program instead, and ends the program when that
-function returns, or after five seconds.
+Windows doesn't send a signal when a window is closed. It calls a handler instead, and terminates the program when the
+handler returns or after five seconds.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from coreto.launcher.program import stop_request
 from coreto.launcher.program.stop_request import StopRequested
 
 STOP_SECONDS = 5.0
-"""A normal stop takes at most this many seconds; a signal after that ends the program immediately."""
+"""A normal shutdown takes at most this long; a signal after that exits immediately."""
 CLOSED_WINDOW_SECONDS = 60
-"""After the terminal was closed, nobody can send a second signal. So an alarm (SIGALRM) ends the program if it has not
-stopped within this many seconds. The limit is long, because removing a project's containers may take half of it."""
+"""Once the terminal is closed, nobody can send a second signal, so SIGALRM ends the program if it hasn't stopped within
+this time. The limit is long because removing a project's containers may take half of it."""
 WINDOW_CLOSED, LOGGED_OFF, SHUT_DOWN = 2, 5, 6
-"""The events that Windows reports to a console program before it ends the program."""
+"""The events that Windows sends to a console program before terminating it."""
 
 _on_console_event: Callable[[int], int] | None = None
 """The function that Windows calls; it must not be freed while the program runs."""
@@ -40,7 +40,7 @@ _failure: Exception | None = None
 
 
 def install() -> None:
-    """Let SIGINT, SIGTERM, a closed terminal and a thread that dies request the stop."""
+    """Request shutdown on SIGINT, SIGTERM, a closed terminal or a crashed thread."""
     global _is_installed
     _is_installed = True
     for signal_number in _stop_signals():
@@ -51,18 +51,18 @@ def install() -> None:
 
 
 def is_installed() -> bool:
-    """Whether `install` was called. That is so if Coreto runs as a program, and not as a library in another one."""
+    """Whether `install` was called, which means that Coreto is running as a program rather than as a library."""
     return _is_installed
 
 
 def failure() -> Exception | None:
-    """Return the failure of a thread that has requested the stop, if there is one."""
+    """Return the thread failure that caused the shutdown, if any."""
     return _failure
 
 
 def interrupt_on_signal() -> None:
-    """Let the next signal raise `StopRequested` in the main thread, wherever that thread is. If the stop has already
-    been requested, raise `StopRequested` now."""
+    """Make the next signal raise `StopRequested` in the main thread, whatever it is doing. If shutdown has already been
+    requested, raise it now."""
     global _raises_on_signal
     _raises_on_signal = True
     if stop_request.is_requested():
@@ -71,7 +71,7 @@ def interrupt_on_signal() -> None:
 
 
 def stop_interrupting() -> None:
-    """Undo `interrupt_on_signal`, before a clean-up that no signal may interrupt."""
+    """Undo `interrupt_on_signal`, before cleanup that must not be interrupted."""
     global _raises_on_signal
     _raises_on_signal = False
 
@@ -106,8 +106,8 @@ def _stop_signals() -> list[signal.Signals]:
 def _stop_when_window_closes() -> None:
     """Make the program shut down normally if its window is closed.
 
-    Windows promises the events of a logout and of a shutdown only to services. So those may end the program as a kill
-    does, which loses no acknowledged message.
+    Windows guarantees logoff and shutdown events only to services, so these may simply kill the program. That loses no
+    acknowledged messages.
     """
     global _on_console_event
     if sys.platform == "win32":

@@ -1,16 +1,16 @@
-"""Replaces stdin, stdout and stderr, so that a blocked terminal can hold up neither a role nor the shutdown.
+"""Replaces stdin, stdout and stderr, so that a blocked terminal can't stall a role or the shutdown.
 
-A write to a terminal or a pipe can block for ever: after Ctrl-S, after a click into a Windows console, or if the
-program at the other end does not read. So each such output gets an `OutputQueue` with a thread that does the writing.
-All other threads only add to the queue.
+A write to a terminal or pipe can block indefinitely: after Ctrl-S, after a click in a Windows console, or if the other
+end stops reading. So each such output gets an `OutputQueue` with its own writer thread, and other threads only add to
+the queue.
 
-- Standard error has the notices. A write to it never waits and never fails. When the queue is full, lines are skipped
-  and counted.
-- Standard output has the data. A write to it waits until the data is written, so nothing is lost. Once the program is
-  asked to stop, it does not wait either.
+- Standard error carries notices. Writes to it never block or fail. When the queue is full, lines are skipped and
+  counted.
+- Standard output carries data. Writes to it block until the data is written, so nothing is lost. Once shutdown is
+  requested, they stop blocking too.
 
-The queues write to the unbuffered files, because Python aborts at its exit if a blocked thread holds the lock of a
-buffer. `queued_streams`, at the end of this file, installs everything.
+The queues write to the unbuffered files, because Python aborts on exit if a blocked thread holds a buffer's lock.
+`queued_streams`, at the end of this file, installs everything.
 """
 
 from __future__ import annotations
@@ -40,11 +40,11 @@ QUEUE_BYTES_MAX = 1_000_000
 BLOCKED_SECONDS = 1.0
 """An output counts as blocked when a line has waited this long."""
 RETRY_SECONDS = 0.05
-"""Seconds between two attempts at a full output that another program has made non-blocking."""
+"""Seconds between retries on a full output that another program has made non-blocking."""
 
 
 class _Chunk(NamedTuple):
-    """Bytes that wait for the output. `written` is set when they are written; it is None if nobody waits for that."""
+    """Bytes queued for output. `written` is set once they are written, and is None if nobody is waiting for them."""
 
     data: bytes
     queued_at: float
@@ -52,7 +52,7 @@ class _Chunk(NamedTuple):
 
 
 class OutputQueue:
-    """Writes to one file, in a thread that starts with the first write. Any thread may call the methods."""
+    """Writes to one file from a thread that starts on the first write. Thread-safe."""
 
     def __init__(self, name: str, file: io.RawIOBase, notify: Callable[[str], object]) -> None:
         """`notify` reports lost output, and must not wait."""
@@ -66,7 +66,7 @@ class OutputQueue:
         self._queued_bytes = 0
         self._skipped_lines = 0
         self._error: OSError | None = None
-        """The error of the latest write, or None if that has succeeded or went to a terminal."""
+        """The latest write's error, or None if it succeeded or went to a terminal."""
         self._has_reported_error = False
         self._has_thread = False
         self._changed = threading.Condition()
@@ -97,8 +97,8 @@ class OutputQueue:
                 raise self._error
 
     def drain(self) -> bool:
-        """Wait until everything is written, but only until the oldest chunk has waited `BLOCKED_SECONDS`. Return
-        whether it is written."""
+        """Wait until everything is written, giving up once the oldest chunk has waited `BLOCKED_SECONDS`. Return
+        whether it succeeded."""
         with self._changed:
             if not self._chunks:
                 return True
@@ -106,8 +106,8 @@ class OutputQueue:
             return self._changed.wait_for(lambda: not self._chunks, deadline - time.monotonic())
 
     def close(self, *, waits: bool) -> None:
-        """End the thread, and report how many lines stay unwritten. `waits`: whether to first wait until the queue is
-        written, as `write` does."""
+        """Stop the thread, and report how many lines were never written. `waits`: whether to flush the queue first, as
+        `write` does."""
         if waits and self._chunks:
             # An empty write returns when everything before it is written.
             self.write(b"")
@@ -146,8 +146,8 @@ class OutputQueue:
                     self._changed.notify_all()
 
     def _write_chunk(self, chunk: _Chunk) -> None:
-        """Write all bytes. An error goes to the caller of `write` who waits for this chunk. If nobody waits, it is
-        reported through `notify`, once."""
+        """Write all bytes. An error is passed to the `write` call that is waiting for this chunk. If there is none, it
+        is reported once through `notify`."""
         unwritten = memoryview(chunk.data)
         try:
             while unwritten:
@@ -155,7 +155,7 @@ class OutputQueue:
                 if written_bytes:
                     unwritten = unwritten[written_bytes:]
                 else:
-                    time.sleep(RETRY_SECONDS)  # a full non-blocking file has taken nothing
+                    time.sleep(RETRY_SECONDS)  # the non-blocking file is full and accepted nothing
             self._error = None
         except OSError as error:
             self._error = None if self._is_terminal else error  # a closed window is a normal end
@@ -173,8 +173,8 @@ class OutputQueue:
             self._notify(lines_skipped(count))
 
     def _thread_failed(self, failure: ThreadError) -> None:
-        # The program will stop, and must still write its error message. So let the next write start a new thread, and
-        # renew the times of the queued chunks, or `drain` would take the output for blocked.
+        # The program is about to stop, but must still write its error message. So let the next write start a new
+        # thread, and refresh the queued chunks' timestamps, or `drain` would consider the output blocked.
         with self._changed:
             self._chunks = deque(chunk._replace(queued_at=time.monotonic()) for chunk in self._chunks)
             self._has_thread = False
@@ -186,7 +186,7 @@ def lines_skipped(count: int) -> str:
 
 
 class _RawStream(io.RawIOBase):
-    """Takes the place of the unbuffered file of a standard stream."""
+    """Replaces a standard stream's unbuffered file."""
 
     def __init__(self, stream: TextIO) -> None:
         self.name = stream.name
@@ -239,8 +239,7 @@ class _StoppableReader(_RawStream):
 
 
 class _TextOutput(io.TextIOWrapper):
-    """Takes the place of `sys.stdout` or `sys.stderr`. `without_waiting` is a stream to the same output that never
-    waits for a reader."""
+    """Replaces `sys.stdout` or `sys.stderr`. `without_waiting` is a non-blocking stream to the same output."""
 
     def __init__(self, stream: TextIO, write: Callable[[bytes], None], without_waiting: TextIO | None = None) -> None:
         super().__init__(_QueuedWriter(stream, write), stream.encoding, stream.errors, write_through=True)
@@ -257,20 +256,20 @@ def _unbuffered(stream: TextIO) -> io.RawIOBase:
 
 
 def read_line(stream: TextIO, seconds: float) -> str:
-    """Return the first line of an input, or raise `TimeoutError` if it has not come within `seconds`."""
+    """Return a stream's first line, or raise `TimeoutError` after `seconds`."""
     if not isinstance(stream, io.TextIOWrapper):
-        return stream.readline()  # a text in memory, which cannot block
+        return stream.readline()  # an in-memory stream, which can't block
     line = unless_stopped("stdin", _unbuffered(stream).readline, seconds)
     return line.decode(stream.encoding, "replace")
 
 
 def stoppable_input(stdin: TextIO) -> TextIO:
-    """Return a stream of the same input, whose reads end at a request to stop.
+    """Wrap an input stream so that a shutdown request interrupts its reads.
 
-    A plain read misses a signal that comes just before it, or that the system gives to another thread.
+    A plain read misses a signal that arrives just before it, or that the OS delivers to another thread.
     """
     if not isinstance(stdin, io.TextIOWrapper):
-        return stdin  # a text in memory, which cannot block
+        return stdin  # an in-memory stream, which can't block
     newline = None if sys.platform == "win32" else "\n"  # as Python opens it
     return io.TextIOWrapper(io.BufferedReader(_StoppableReader(stdin)), stdin.encoding, stdin.errors, newline)
 

@@ -1,10 +1,10 @@
-"""The request to stop this program: the token that cancels the waits of its main thread.
+"""This program's shutdown request: a token that cancels the main thread's waits.
 
-A signal handler only cancels `TOKEN`, which is safe between any two instructions (see `net.cancellation`). The waits of
-this module then raise `StopRequested`, at a place where the caller expects it.
+A signal handler only cancels `TOKEN`, which is safe between any two instructions (see `net.cancellation`). This
+module's wait functions then raise `StopRequested`, where the caller expects it.
 
-A `Cluster` does not use this module: its caller passes it the tokens that may cancel its start. So this token never
-stops a cluster that is embedded in another program. See "Stopping" in docs/design/architecture.md §5.
+`Cluster` doesn't use this module; its caller passes in the tokens that can cancel startup. So this token never stops a
+cluster embedded in another program. See "Stopping" in docs/design/architecture.md §5.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ def check() -> None:
 
 
 def calling(callback: Callable[[], object]) -> AbstractContextManager[None]:
-    """Within the block, call `callback` at each request to stop, and at once if there has already been one. It may run
-    in a signal handler, so it must take no lock."""
+    """Within the block, call `callback` on each shutdown request, and immediately if there has already been one. It may
+    run in a signal handler, so it must not take locks."""
     return TOKEN.calling(callback)
 
 
@@ -61,12 +61,12 @@ class StoppableEvent(cancellation.CancellableEvent):
 
 
 def wait() -> None:
-    """Wait for the request to stop, and raise `StopRequested`."""
+    """Wait for a shutdown request, and raise `StopRequested`."""
     StoppableEvent().wait()
 
 
 def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
-    """Wait until a future is done or the time is over, or raise `StopRequested`."""
+    """Wait until a future is done or the timeout expires, or raise `StopRequested`."""
     done = StoppableEvent()
     future.add_done_callback(lambda _future: done.set())
     done.wait(seconds)

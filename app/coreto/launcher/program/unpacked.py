@@ -1,14 +1,13 @@
-"""Manages the temporary folder of the packaged one-file program.
+"""Manages the single-file executable's temporary folder.
 
-The one-file program consists of two processes. The *boot program* (PyInstaller's bootloader) unpacks itself into a
-temporary folder `_MEI…`, starts our process from there, waits until it exits, and deletes the folder. Our child
-processes use the same folder.
+That executable runs as two processes. PyInstaller's bootloader unpacks it into a temporary `_MEI…` folder, starts our
+process from there, waits for it to exit, and deletes the folder. Our child processes share the folder.
 
-If the boot program is killed, our process would keep running, and the folder would stay. So:
+If the bootloader were killed, our process would keep running and the folder would be left behind. So:
 
-- A thread of our process watches the boot program, and stops our process when that one has ended.
-- Each start deletes the folders that earlier runs have left behind. A running program locks a file in its folder, which
-  shows that the folder is still in use.
+- One of our threads watches the bootloader, and stops our process when it exits.
+- At startup, we delete the folders left by earlier runs. A running program locks a file in its folder to show that the
+  folder is in use.
 """
 
 from __future__ import annotations
@@ -30,30 +29,30 @@ from coreto.net.threads import ThreadGroup
 LOCK = "coreto.lock"
 """The file that every program in the folder locks."""
 MARKER = "0-coreto.marker"
-"""Marks the folder as ours while it has no lock file yet. The boot program unpacks this file first."""
+"""Marks the folder as ours until it has a lock file. The bootloader unpacks this file first."""
 HELD = "coreto.held"
-"""Created once a program has locked the folder. Without this file, the boot program may still be unpacking."""
+"""Created once a program has locked the folder. If it is missing, the bootloader may still be unpacking."""
 PREFIX = "_MEI"
 UNPACK_SECONDS = 600.0
 """A folder that was never locked within this many seconds belongs to a program that was killed while unpacking."""
 STOP_SECONDS = 10.0
-"""Maximum wait for a normal stop after the boot program has exited."""
+"""How long a normal shutdown may take after the bootloader has exited."""
 POLL_SECONDS = 1.0
-"""Seconds between two checks whether the boot program still runs."""
+"""Seconds between checks that the bootloader is still running."""
 STUCK_EXIT_STATUS = 70
 
 _locked_files: list[IO[bytes]] = []
-"""The locks of this process, kept until it ends."""
+"""This process's locks, held until it exits."""
 
 
 def unpacked_folder() -> Path | None:
-    """Return the temporary folder of the one-file program, or None in other installations."""
+    """Return the single-file executable's temporary folder, or None in other installations."""
     folder = Path(getattr(sys, "_MEIPASS", ""))
     return folder if folder.name.startswith(PREFIX) else None
 
 
 def manage_unpacked_folder() -> None:
-    """Lock the folder of the one-file program, and delete abandoned folders. Do nothing in other installations."""
+    """Lock the single-file executable's folder, and delete abandoned ones. Does nothing in other installations."""
     folder = unpacked_folder()
     if folder is None:
         return
@@ -66,9 +65,9 @@ def manage_unpacked_folder() -> None:
 
 
 def system_environment() -> dict[str, str]:
-    """Return the environment for other people's programs.
+    """Return the environment for running third-party programs.
 
-    The packaged Coreto puts its own libraries first in the search path, and Node.js does not start with them.
+    The packaged Coreto puts its own libraries first on the search path, and Node.js won't start with them.
     """
     packaged_folder = getattr(sys, "_MEIPASS", None)
     variables = {name: value for name, value in os.environ.items() if not name.startswith(("_PYI_", "_MEIPASS"))}
@@ -101,7 +100,7 @@ def sweep(temporary_folder: Path) -> list[Path]:
     """Delete the folders in `temporary_folder` that our programs have abandoned; return their paths."""
     removed_folders = []
     for folder in temporary_folder.glob(f"{PREFIX}*"):
-        with contextlib.suppress(OSError):  # another process deletes it, or it belongs to another user
+        with contextlib.suppress(OSError):  # another process is deleting it, or it belongs to another user
             if _is_left_behind(folder):
                 _remove(folder)
                 removed_folders.append(folder)
@@ -109,8 +108,8 @@ def sweep(temporary_folder: Path) -> list[Path]:
 
 
 def _remove(folder: Path) -> None:
-    """Delete a folder. The files by which `sweep` recognises it go last, so that a later start can finish an
-    interrupted deletion."""
+    """Delete a folder. The files that identify it to `sweep` go last, so that a later run can finish an interrupted
+    deletion."""
     for entry in folder.iterdir():
         if entry.is_dir() and not entry.is_symlink():
             shutil.rmtree(entry)
@@ -167,5 +166,5 @@ def _wait_for_end(parent_pid: int) -> None:
         handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, parent_pid)
         _winapi.WaitForSingleObject(handle, _winapi.INFINITE)
     else:
-        while os.getppid() == parent_pid:  # when the parent ends, the system gives us another one
+        while os.getppid() == parent_pid:  # when the parent exits, we are reparented
             threading.Event().wait(POLL_SECONDS)

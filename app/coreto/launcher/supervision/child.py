@@ -2,12 +2,10 @@
 
 Both sides are here: the parent (`coreto up --processes`) uses `Child`, and the child uses `ParentPipes`.
 
-The child writes one JSON line for each journal event, and for the three messages below. It reads one command from each
-line of its input, and stops at the end of the input. So a child exits when its parent does, even if the parent was
-killed.
+The child writes one JSON line for each journal event, and for the three messages below. It reads one command per line,
+and stops at EOF, so it exits with its parent even if the parent is killed.
 
-A `Mark` is a numbered command that does nothing: its confirmation tells the parent that all earlier commands have been
-carried out.
+A `Mark` is a numbered no-op command. Its confirmation tells the parent that all earlier commands have been executed.
 """
 
 from __future__ import annotations
@@ -33,10 +31,10 @@ from coreto.wire.codec import typed_decoder
 INPUT, OUTPUT = 0, 1
 """File descriptors. Python's buffered streams are not used, because their locks could keep the process from exiting."""
 STUCK_EXIT_STATUS = 70
-"""The exit status of a child that has not stopped within `STOP_SECONDS` after the end of its input."""
+"""The exit status of a child that hasn't stopped within `STOP_SECONDS` of EOF on its input."""
 _READ_BYTES = 4096
 _PR_SET_PDEATHSIG = 1
-"""Option of prctl(2) for the signal that a process gets when the thread that started it ends."""
+"""The prctl(2) option that sets the signal a process receives when its parent thread exits."""
 LINE_BYTES_MAX = 1_000_000
 """Maximum length of a command in bytes."""
 
@@ -50,11 +48,11 @@ class ChildEnded(msgspec.Struct, frozen=True, tag_field="event", tag="child_ende
 
     sentence: str
     halted: bool = False
-    """Whether the role halted itself. The other roles can continue then."""
+    """Whether the role halted itself, in which case the other roles can continue."""
 
 
 class ChildMarked(msgspec.Struct, frozen=True, tag_field="event", tag="child_marked"):
-    """Sent by a child when its role has carried out all commands up to the `Mark` with this number."""
+    """Sent by a child once its role has executed all commands up to this `Mark`."""
 
     number: int
 
@@ -73,7 +71,7 @@ class ParentPipes:
         """What has been read from the parent, but not handled yet."""
 
     def read_first_line(self) -> bytes:
-        """Return the first line from the parent. Call this before `watch`, which gets the further lines."""
+        """Return the first line from the parent. Call this before `watch`, which reads the rest."""
         while b"\n" not in self._unhandled and len(self._unhandled) <= LINE_BYTES_MAX:
             chunk = os.read(INPUT, _READ_BYTES)
             if not chunk:
@@ -83,10 +81,10 @@ class ParentPipes:
         return line
 
     def watch(self, on_command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
-        """Start a thread that calls `on_command` with each line from the parent, and `stop` at the end of the input.
+        """Start a thread that calls `on_command` for each line from the parent, and `stop` at EOF.
 
-        A line longer than `LINE_BYTES_MAX` counts as the end too. The process then has `STOP_SECONDS` to exit. If it
-        does not, the thread ends it.
+        A line longer than `LINE_BYTES_MAX` is treated as EOF. The process then has `STOP_SECONDS` to exit before the
+        thread terminates it.
         """
         _resume_when_parent_exits()
         self._thread.start("parent-commands", lambda: self._watch(on_command, stop))
@@ -123,7 +121,7 @@ def _resume_when_parent_exits() -> None:
     if sys.platform == "linux":
         import ctypes
 
-        # A paused process would not notice the end of its input.
+        # A paused process wouldn't notice EOF on its input.
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGCONT)
 
 
@@ -157,7 +155,7 @@ class Child:
         self.halted = False
         """Whether the role halted itself."""
         self.details = ""
-        """Why the thread that read its output has failed, if it has."""
+        """Why the output reader thread failed, if it did."""
         self._on_event = on_event
         self._on_mark = on_mark
         self._on_exit = on_exit
@@ -166,7 +164,7 @@ class Child:
         """Whether we have sent SIGSTOP, and no SIGCONT since."""
         self._process = ChildProcess(arguments)
         self._reader = ThreadGroup(self._reader_failed)
-        """The thread that reads the child's output, and those of `_confirm_pause`."""
+        """The thread that reads the child's output, and the `_confirm_pause` threads."""
         self._reader.start(f"child-{name}", self._read_output)
 
     @property
@@ -189,20 +187,20 @@ class Child:
             self._process.send(message)
 
     def _confirm_pause(self, mark_number: int) -> None:
-        """Confirm a mark in place of the process, as soon as the process is suspended: it cannot answer then. The
-        suspension may take long, because a thread that writes to a slow disk stops only after that write."""
+        """Confirm a mark on the process's behalf once it is suspended, since it can't answer. This may take a while,
+        because a thread that is writing to a slow disk stops only after that write."""
         while not self._process.stands_still():
             if not self._is_suspended or self._reader.stopping.wait(CHECK_SECONDS):
                 return
         self._on_mark(self.name, mark_number)
 
     def is_continued(self) -> bool:
-        """Whether the process runs although we have paused it, as after somebody's `kill -CONT`. This is also true
-        until our SIGSTOP has taken effect."""
+        """Whether the process is running even though we paused it, as after an external `kill -CONT`. This is also true
+        until our SIGSTOP takes effect."""
         return self._is_suspended and not self._process.stands_still()
 
     def is_frozen(self) -> bool:
-        """Whether the process is suspended although we have not paused it, as after somebody's `kill -STOP`."""
+        """Whether the process is suspended even though we didn't pause it, as after an external `kill -STOP`."""
         return not self._is_suspended and self._process.is_suspended()
 
     def pause(self) -> None:
@@ -265,5 +263,5 @@ class Child:
 
 
 def report_start_error(error: Exception) -> None:
-    """Report to the parent why a role did not start. An error of its database counts as a halt."""
+    """Tell the parent why a role didn't start. A database error counts as a halt."""
     ParentPipes().report(ChildEnded(str(error), isinstance(error, StoreError)))

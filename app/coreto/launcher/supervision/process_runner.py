@@ -21,8 +21,8 @@ START_SECONDS = 90.0
 class ProcessRunner:
     """A `Runner`; that protocol documents the methods.
 
-    A child reads its configuration from the first line of its input. The configuration contains keys, and other users
-    could see them in the arguments of a process.
+    A child reads its configuration from its first line of input, because it contains keys that other users could see on
+    a command line.
     """
 
     def __init__(self, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
@@ -32,12 +32,12 @@ class ProcessRunner:
         self.roles: dict[str, Child] = {}
 
     def check_capacity(self, servers: int) -> None:
-        """Check nothing: each process has its own limit on open files."""
+        """Nothing to check: each process has its own open file limit."""
 
     def begin(self, config: RoleConfig) -> None:
         name = config.name
         reports = self._reports
-        name_flags = ["--name", name] if isinstance(config, ServerConfig) else []  # for people who list the processes
+        name_flags = ["--name", name] if isinstance(config, ServerConfig) else []  # shown in process listings
         restart_flags = ["--restarted"] if name in self.roles else []
         # `--steered`: take commands from stdin, and report on stdout. `--from-parent`: read the configuration first.
         arguments = [
@@ -76,7 +76,7 @@ class ProcessRunner:
     def stop(self, names: Sequence[str]) -> bool:
         deadline = time.monotonic() + STOP_SECONDS
         for name in reversed(names):
-            self.roles[name].resume()  # a paused process would not notice the end of its input
+            self.roles[name].resume()  # a paused process wouldn't notice EOF on its input
             self.roles[name].stop()
         have_stopped = [self.roles[name].join(max(0.0, deadline - time.monotonic())) for name in names]
         return all(have_stopped)

@@ -15,7 +15,7 @@ from coreto.texts import N_, _
 READY_SECONDS = 90.0
 """Maximum seconds until users can log in."""
 AWAITED_SECONDS = 1.0
-"""Seconds until a starting cluster names the voters on other machines that it waits for."""
+"""How long a starting cluster waits before it reports which remote voters are missing."""
 HALT_CHECK_SECONDS = 0.2
 """Seconds between two checks for halted servers."""
 

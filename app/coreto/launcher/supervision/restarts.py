@@ -7,7 +7,7 @@ from collections import deque
 RESTARTS_MAX = 5
 """Maximum restarts of a crashing role within `RESTARTS_SECONDS`. After one more crash, the role stays down."""
 RESTARTS_SECONDS = 600.0
-"""Seconds for which a restart counts."""
+"""The window in which restarts are counted."""
 
 
 class Restarts:

@@ -26,7 +26,7 @@ from coreto.texts import Catalogue
 
 
 class RoleHooks(NamedTuple):
-    """The callbacks of a role, which it calls in its own thread. `Worker` and `ServerRole` document each of them."""
+    """A role's callbacks, which it calls from its own thread. They are documented in `Worker` and `ServerRole`."""
 
     sink: Sink
     on_end: Callable[[], None]

@@ -29,10 +29,10 @@ class RoleReports(NamedTuple):
 
     sink: Sink
     on_mark: Callable[[str, int], None]
-    """The role has carried out all commands up to the `Mark` with this number."""
+    """The role has executed all commands up to this `Mark`."""
     on_exit: Callable[[str], None]
     files_scarce: Callable[[str], None]
-    """The role refuses connections, because the process has too many open files."""
+    """The role is refusing connections because the process has too many open files."""
 
 
 class RoleExit(NamedTuple):
@@ -41,11 +41,11 @@ class RoleExit(NamedTuple):
     cause: str
     """An error, a signal or an exit status."""
     final_message: str = ""
-    """Why a restart would not help, as a sentence; empty if it may help."""
+    """A message explaining why a restart wouldn't help; empty if it might."""
     is_halt: bool = False
     """Whether the role stopped itself to protect its data (replication.md D8)."""
     details: str = ""
-    """After an unexpected exception: a sentence that says where it was saved."""
+    """After an unexpected exception, a message that says where it was logged."""
 
 
 class Runner(Protocol):
@@ -57,7 +57,7 @@ class Runner(Protocol):
         changes."""
 
     def check_capacity(self, servers: int) -> None:
-        """Raise `StartError` if the system cannot hold a cluster with so many servers."""
+        """Raise `StartError` if the system can't support this many servers."""
 
     def begin(self, config: RoleConfig) -> None:
         """Start a role without waiting until it is ready."""
@@ -69,13 +69,13 @@ class Runner(Protocol):
         """Return why a role has crashed, halted or been killed, or None if it has not."""
 
     def stop(self, names: Sequence[str]) -> bool:
-        """Stop these roles, the last one first; return whether all have stopped."""
+        """Stop these roles in reverse order; return whether they all stopped."""
 
     def forget(self, name: str) -> None:
         """Drop a role that has stopped."""
 
     def is_continued(self, name: str) -> bool:
-        """Whether a role that has confirmed its pause runs again, because another program has sent it SIGCONT."""
+        """Whether a role that confirmed its pause is running again, because another program sent it SIGCONT."""
 
     def is_frozen(self, name: str) -> bool:
         """Whether a role is suspended because another program has sent it SIGSTOP."""

@@ -1,4 +1,4 @@
-"""Starts another copy of Coreto as a child process, for example for a role, the page or a benchmark.
+"""Starts another copy of Coreto as a child process, for example for a role, the web interface or a benchmark.
 
 Parent and child exchange lines of JSON over the child's standard input and output. To stop a child, the parent closes
 that input, and kills the child if it has not exited in time.
@@ -32,7 +32,7 @@ SUSPEND_POLL_SECONDS = 0.002
 
 
 class Finished(NamedTuple):
-    """The result of a child that ran to its end."""
+    """The result of a child that ran to completion."""
 
     status: int
     output: bytes
@@ -40,7 +40,7 @@ class Finished(NamedTuple):
 
 
 class ChildProcess:
-    """A running child. Ctrl-C in the terminal does not reach it; it stops at the end of its input."""
+    """A running child process. Ctrl-C in the terminal doesn't reach it; it stops at EOF on its input."""
 
     def __init__(
         self,
@@ -98,7 +98,7 @@ class ChildProcess:
         self._process.wait()
 
     def finish(self, seconds: float) -> Finished | None:
-        """Wait for the end of a child that needs no input. Return None if it was killed after `seconds`."""
+        """Wait for a child that needs no input to exit. Return None if it was killed after `seconds`."""
         with self._process:
             try:
                 output, errors = self._process.communicate(timeout=seconds)
@@ -123,7 +123,7 @@ class ChildProcess:
         if sys.platform == "win32" or not hasattr(os, "waitid"):
             return False
         try:
-            # Ask without waiting (WNOHANG), and leave the answer for the next call (WNOWAIT).
+            # Don't block (WNOHANG), and leave the status for the next call (WNOWAIT).
             return os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
         except ChildProcessError:  # it has ended
             return False
@@ -152,8 +152,8 @@ class ChildProcess:
         return bool(self._process.returncode)
 
     def how_ended(self) -> str:
-        """Return the name of the signal that killed the child, or its exit status. For the status 0, say that somebody
-        stopped it."""
+        """Return the name of the signal that killed the child, or its exit status. Status 0 is reported as a deliberate
+        stop."""
         status = self._process.returncode
         if status == 0:
             return _("somebody stopped it")
@@ -165,7 +165,7 @@ class ChildProcess:
 
 
 def run_child(arguments: Sequence[str], seconds: float, *, before: Sequence[str] = ()) -> Finished | None:
-    """Run a child to its end. Return None if it was killed after `seconds`."""
+    """Run a child to completion. Return None if it was killed after `seconds`."""
     return ChildProcess(arguments, before=before, errors=subprocess.PIPE, is_apart=False).finish(seconds)
 
 
@@ -186,10 +186,10 @@ def wait_or_kill(process: subprocess.Popen[bytes], seconds: float) -> None:
 
 
 def suspend(process: subprocess.Popen[bytes]) -> None:
-    """Send SIGSTOP to a child, and wait up to `SUSPEND_SECONDS` until its threads stand still. Do nothing on Windows.
+    """Send SIGSTOP to a child, and wait up to `SUSPEND_SECONDS` for its threads to stop. Does nothing on Windows.
 
-    The wait is needed because the system delivers the signal to one thread of the child. Until that thread gets a
-    processor, the others go on answering requests.
+    The OS delivers the signal to just one of the child's threads. Until that thread is scheduled, the others keep
+    answering requests.
     """
     if sys.platform == "win32":
         return

@@ -1,14 +1,13 @@
-"""Makes the running roles match the description of a cluster, and restarts those that crash
-(docs/design/architecture.md §5).
+"""Reconciles the running roles with the cluster description, and restarts roles that crash (docs/design/architecture.md
+§5).
 
-The supervisor remembers the configuration with which each role runs. From a new description it derives the
-configurations again, and compares. A role whose configuration is unchanged is left alone. A role that can make the
-change while it runs gets a command, and any other role is restarted. The user's faults survive this: a killed role
-stays down, and a paused one stays paused.
+The supervisor remembers each role's configuration, and compares it with the one derived from a new description. An
+unchanged role is left alone, a role that can apply the change while running gets a command, and any other role is
+restarted. Injected faults survive this: a killed role stays down, and a paused one stays paused.
 
-One thread at a time uses a supervisor: the one that starts the cluster, then the control thread (see `admin.control`),
-and last the one that stops it. So no role is restarted while it is being killed. Other threads only read `snapshot`,
-`description` and `records_heartbeats`, and report through `on_event` and `on_mark`.
+Only one thread at a time uses a supervisor: first the one that starts the cluster, then the control thread (see
+`admin.control`), and finally the one that stops it. So a role is never restarted while it is being killed. Other
+threads only read `snapshot`, `description` and `records_heartbeats`, and report through `on_event` and `on_mark`.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ class SupervisorSnapshot(NamedTuple):
 
 
 class Supervisor:
-    """The roles of one cluster: its own, the joined servers, and the NATS servers."""
+    """Manages a cluster's local roles, joined servers and NATS servers."""
 
     def __init__(
         self,
@@ -72,7 +71,7 @@ class Supervisor:
         """`submit` runs a job in the control thread."""
         self._submit = submit
         self.description = description
-        """What the roles match now."""
+        """The description that the roles currently match."""
         self.runner = make_runner(RoleReports(self.on_event, self.on_mark, self._on_ended, events.files_scarce))
         """Starts and stops the cluster's own roles, as threads or as processes."""
         self.joined: dict[str, JoinedServerHandle] = {}
@@ -90,8 +89,8 @@ class Supervisor:
         self._configs: dict[str, RoleConfig] = {}
         self._restarts = Restarts()
         self._heartbeats = HeartbeatWindow(always=description.heartbeats)
-        # The injector carries out the user's faults, and so knows the state of each role: running, paused, killed or
-        # down. It must reach every role by name, whoever has started it.
+        # The injector applies the user's faults, so it knows whether each role is running, paused, killed or down. It
+        # needs to find every role by name, regardless of who started it.
         role_tables = cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats])
         every_role = ChainMap[str, Any](*role_tables)  # a live view: the three tables change
         self.injector = FaultInjector(
@@ -116,8 +115,8 @@ class Supervisor:
         )
 
     def notice_signals(self) -> None:
-        """If somebody has paused or continued a role's process with `kill -STOP` or `kill -CONT`, handle that like
-        /pause or /resume, so that the reported states are true."""
+        """Treat an external `kill -STOP` or `kill -CONT` of a role's process like /pause or /resume, so that the
+        reported states stay accurate."""
         for role in self.injector.in_force().roles:
             if role.state == "paused" and self.runner.is_continued(role.name):
                 self.injector.handle(Resume(role.name))
@@ -148,8 +147,8 @@ class Supervisor:
         self.publish()
 
     def apply(self, description: ClusterDescription) -> None:
-        """Make the roles match another description. If a role fails to start, raise its error; the former description
-        can then be applied again."""
+        """Reconcile the roles with a new description. If a role fails to start, raise its error; the caller can then
+        reapply the previous description."""
         old_configs = self._configs
         new_configs = role_configs(description)
         # A role that is new or gone has no entry here. A role that needs a restart has None.
@@ -157,7 +156,7 @@ class Supervisor:
             name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs
         }
         outdated_names = [name for name in old_configs if commands_by_role.get(name) is None]
-        # Stop the roles that are gone, or that no command can bring to their new configuration.
+        # Stop the roles that were removed, or that can't be reconfigured by a command.
         self.runner.stop([name for name in outdated_names if name in self.runner.roles])
         # `detailed`: the journal also records each message. Joined servers have no configuration here, so tell them.
         if description.detailed and not self.description.detailed:
@@ -165,7 +164,7 @@ class Supervisor:
                 server.send_command(encode_command(RecordMessages()))
         self.description = description
         self._configs = new_configs
-        # Forget those that are gone, send the others their commands, and start what is new or was stopped.
+        # Forget the removed roles, send commands to the others, and start those that are new or were stopped.
         for name in self.runner.roles.keys() - new_configs.keys():
             self.runner.forget(name)
             self.injector.forget(name)
@@ -194,12 +193,12 @@ class Supervisor:
 
     @property
     def records_heartbeats(self) -> bool:
-        """Whether the roles will record heartbeats for more than half of `WATCH_SECONDS`. Any thread may ask."""
+        """Whether the roles will keep recording heartbeats for more than half of `WATCH_SECONDS`. Thread-safe."""
         return self._heartbeats.seconds_left > WATCH_SECONDS / 2
 
     def record_heartbeats(self) -> None:
-        """Let every role record its heartbeats for `WATCH_SECONDS`, as when a fault is injected or somebody asks for
-        the messages. Otherwise they are left out, because they would fill the journal."""
+        """Make every role record its heartbeats for `WATCH_SECONDS`, for example after a fault or a request for message
+        events. They are normally omitted because they would fill the journal."""
         if not self.records_heartbeats:
             self._heartbeats.extend(WATCH_SECONDS)
             for name in (*self.runner.roles, *self.joined):
@@ -214,12 +213,12 @@ class Supervisor:
     # Reports.
 
     def on_event(self, event: Event) -> None:
-        """Record an event of a role. If the event shows that the coordinator has corrected clocks, end the /skew faults
-        of those servers."""
+        """Record a role's event. If it shows that the coordinator corrected some clocks, clear those servers' /skew
+        faults."""
         # A round of the Berkeley algorithm. A clock has an `adjustment` if the coordinator sent it a correction.
         if isinstance(event, ClockRound) and event.agreed:
             corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]
-            # The event does not say when the comparison began, so assume that it took as long as it may.
+            # The event doesn't say when the round began, so assume that it took the maximum time.
             round_started_at = time.monotonic() - self.description.settings.sync_deadline
             self._submit(partial(self.injector.on_clocks_compared, corrected_names, round_started_at))
         elif isinstance(event, Halted):
@@ -228,7 +227,7 @@ class Supervisor:
         self._events.record(event)
 
     def on_mark(self, name: str, number: int) -> None:
-        """Pass on that a role has carried out all commands up to the injector's `Mark` with this number."""
+        """Tell the injector that a role has executed all commands up to this `Mark`."""
         self.injector.on_mark(name, number)
 
     def _on_ended(self, name: str) -> None:
@@ -243,7 +242,7 @@ class Supervisor:
         cause = self.injector.classify_exit(name)
         self._announce_gone(name)
         self._record_exit(name, cause, role_exit)
-        if cause == "cut":  # `/kill --at` has struck; an immediate kill is reported in the reply to its request
+        if cause == "cut":  # `/kill --at` has triggered; an immediate kill is reported in the reply to its request
             self._events.notify(_("{name} was killed.", name=name))
         elif cause == "crashed" and role_exit.final_message:
             self._leave_down(name, role_exit)
@@ -253,10 +252,10 @@ class Supervisor:
                 self._finish_start(name)
 
     def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
-        """Add the end of a role to the journal. `cause`: the result of `FaultInjector.classify_exit`, in which `cut`
-        means that an active fault has ended the role."""
-        # "given up" is a role that counted as down already, as after a failed start. An exit has a `final_message` if a
-        # restart would not help.
+        """Record a role's exit in the journal. `cause` comes from `FaultInjector.classify_exit`, where `cut` means that
+        an active fault ended the role."""
+        # "given up" means that the role was already considered down, as after a failed start. An exit has a
+        # `final_message` if a restart wouldn't help.
         if cause in ("killed", "cut"):
             reason = "killed"
         elif cause == "given up" or role_exit.final_message:
@@ -333,8 +332,8 @@ class Supervisor:
         self.injector.restore_faults(name)
 
     def _config_of(self, name: str, starting_names: Collection[str]) -> RoleConfig:
-        """Return a role's configuration. A server that starts together with one of a higher rank is told to wait for it
-        in the first election, or the quickest server would win (replication.md E8)."""
+        """Return a role's configuration. A server that starts together with a higher-ranked one is told to wait for it
+        in the first election; otherwise the fastest server would win (replication.md E8)."""
         ranks = {
             identity.name: identity.rank for identity in self.description.identities if identity.name in starting_names
         }
@@ -353,7 +352,7 @@ class Supervisor:
         self._send_to_others(name, RoleRestarted(name))
         self._send_heartbeat_window(name)
         self._send_first_machine(name)
-        # Inside one process, no socket shows a server that the proxy was stopped before it started.
+        # Within one process, a server can't tell from its sockets that the proxy was already stopped.
         if self._is_proxy_gone and name in self.runner.roles:
             self.runner.roles[name].send_command(encode_command(RoleStopped("proxy")))
 
@@ -367,7 +366,7 @@ class Supervisor:
             self.runner.roles[name].send_command(encode_command(self.description.lab.follow_command))
 
     def _may_restart(self, name: str, role_exit: RoleExit) -> bool:
-        """Count a crash, and tell the user of it. Return False if the role has crashed too often to be restarted."""
+        """Count a crash and report it to the user. Return False if the role has crashed too often to be restarted."""
         is_admitted = self._restarts.admit(name, time.monotonic())
         if is_admitted:
             template = N_("{name} crashed ({reason}) and is being restarted.")
@@ -403,7 +402,7 @@ class Supervisor:
         folder.create_identity(name, old.rank, old)
 
     def _announce_gone(self, name: str) -> None:
-        """Notify the other roles that a role has stopped, and drop the problem with NATS that it has reported."""
+        """Notify the other roles that a role has stopped, and clear any NATS problem that it reported."""
         self._events.troubles.forget(name)
         self._send_to_others(name, RoleStopped(name))
 

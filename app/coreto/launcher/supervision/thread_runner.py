@@ -18,12 +18,12 @@ from coreto.roles.role import HaltError
 from coreto.texts import ExplainedError, _
 
 FILES_BASE, FILES_PER_SERVER = 80, 13
-"""Open files that a cluster in one process needs: `FILES_BASE`, and `FILES_PER_SERVER` for each server."""
+"""A single-process cluster needs `FILES_BASE` open files, plus `FILES_PER_SERVER` for each server."""
 
 
 class ThreadRunner:
-    """A `Runner`; that protocol documents the methods. The roles share one ZeroMQ context, and a `TurnLock`, which lets
-    one of them work at a time to save switches between threads."""
+    """A `Runner`; that protocol documents the methods. The roles share a ZeroMQ context, and a `TurnLock` that runs
+    them one at a time to reduce context switches."""
 
     def __init__(self, context: Context, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
         """`tokens` cancel every wait for a role."""
@@ -58,7 +58,7 @@ class ThreadRunner:
         has_run = name in self.roles
         self.roles[name] = build_role(config, self._context, hooks)
         self.roles[name].turn_taker.shared_lock = self._turn_lock
-        if has_run:  # free the memory of the run that the new one has just replaced
+        if has_run:  # free the memory of the run that was just replaced
             collect_ended_roles()
         self.roles[name].begin()
 
