@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from coreto.core.consensus.fitness import TO_FALL_BEHIND, TO_STAY_BEHIND
 from coreto.core.health.links import Links
 from coreto.core.health.observations import BrokerPath, Copy, Observations, Processes, ProcessState, ServerStatus
 from coreto.core.health.state import SLOW_WRITE_SECONDS, ClusterState, Service, Voter, VoterState
@@ -36,6 +35,10 @@ UNLISTED_SECONDS = DEFAULTS.reference_expiry + DEFAULTS.reference_heartbeat
 SLOW_DISK_SECONDS = DEFAULTS.quorum_timeout
 """A disk counts as slow if each write takes this long. The server answers nobody during a write, so it then loses its
 contact with the others."""
+SLOW_NETWORK_SECONDS = 0.1
+"""The whole network is slow if a write takes this long even with the best coordinator."""
+OUTLIER_FACTOR = 3.0
+"""On such a network, a voter is blamed only if it is this many times as slow, and `SLOW_WRITE_SECONDS` slower."""
 OLDER_COPY_REASONS = ("older_copy", "older_life")
 """Why a server halts whose folder has returned to an earlier state, as a frozen disk does at each boot."""
 _NO_REPORT = Processes(0.0, {})
@@ -524,9 +527,8 @@ class _Assessment:
 def _is_due_to_shared_network(reason: UnfitReason) -> bool:
     """On a slow network, the voter on the broker's machine saves one of a write's two round trips. That makes it the
     best coordinator, but it doesn't mean that anything is wrong with the other machines."""
-    is_slow_everywhere = reason.best_seconds > TO_STAY_BEHIND.extra_seconds
-    margin = TO_FALL_BEHIND._replace(extra_seconds=SLOW_WRITE_SECONDS)
-    stands_out = margin.is_exceeded(reason.seconds, reason.best_seconds)
+    is_slow_everywhere = reason.best_seconds > SLOW_NETWORK_SECONDS
+    stands_out = reason.seconds > max(OUTLIER_FACTOR * reason.best_seconds, reason.best_seconds + SLOW_WRITE_SECONDS)
     return reason.cause == "links" and is_slow_everywhere and not stands_out
 
 
