@@ -47,7 +47,7 @@ __all__ = [
     "__version__",
     "draw_svg",
 ]
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 _MODULES = {
     "LocalCluster": "embedded.local_cluster",
