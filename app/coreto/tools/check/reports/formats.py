@@ -3,9 +3,7 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from html import escape
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -14,9 +12,10 @@ import msgspec
 from coreto.texts import N_, _
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.user_text import reason_of
-from coreto.tools.check.classes.grades import grade_of
 from coreto.tools.check.classes.group import Report
 from coreto.tools.check.program_record import ProgramMessage, body_of, topic_of
+from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
+from coreto.tools.check.reports.autograders import xml_text as xml_text  # noqa: PLC0414 -- a released name
 from coreto.tools.check.reports.text_report import verdict_lines
 from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.judging import ProgramVerdict
@@ -26,7 +25,6 @@ from coreto.wire.names import printable
 
 WEIGHTS_BYTES_MAX = 100_000
 POINTS_MAX = 1_000_000
-_NOT_XML = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 COURSE_POINTS = (
     (0.25, (5, 6, 7, 8, 9, 10, 15, 21)),  # the client: 2 points
     (0.3, (16, 17, 18, 19, 34)),  # the bot: 1.5
@@ -125,40 +123,18 @@ def _for_json(value: object) -> object:
 # JUnit.
 
 
-def xml_text(text: str) -> str:
-    """Return text for an element or attribute of XML. Characters that XML does not allow become `?`."""
-    return escape(_NOT_XML.sub("?", text))
-
-
 def junit(reports: Iterable[tuple[str, Report]]) -> str:
-    """Return reports as JUnit XML, each with the name of its group.
-
-    A broken rule becomes a failure. A rule without a verdict becomes an error.
-    """
-    lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
-    for group, report in reports:
-        name = xml_text(f"{group} {report.kind}".strip())
-        run_errors = 1 if report.error_text else 0
-        counts = f'tests="{len(report.verdicts) + run_errors}" failures="{report.count("wrong")}"'
-        counts += f' errors="{report.count("no verdict") + run_errors}" skipped="{report.count("not reached")}"'
-        lines.append(f'<testsuite name="{name}" {counts} time="{report.seconds:g}">')
-        lines += [_test_case(verdict, report, name) for verdict in report.verdicts]
-        if report.error_text:
-            error = f'<error message="{xml_text(report.error_text)}"></error>'
-            lines.append(f'<testcase classname="{name}" name="{report.kind}">{error}</testcase>')
-        lines.append("</testsuite>")
-    return "\n".join([*lines, "</testsuites>", ""])
+    """Return reports as JUnit XML, each with the name of its group."""
+    return junit_xml(_suite(group, report) for group, report in reports)
 
 
-def _test_case(verdict: AnyVerdict, report: Report, suite: str) -> str:
-    tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
-    explanation = xml_text(_explanation(verdict, report))
-    inner = ""
-    if tag:
-        inner = f'<{tag} message="{xml_text(verdict.cause)}">{explanation}</{tag}>'
-    elif explanation:
-        inner = f"<system-out>{explanation}</system-out>"
-    return f'<testcase classname="{suite}" name="{xml_text(f"{verdict.rule} {verdict.title}")}">{inner}</testcase>'
+def _suite(group: str, report: Report) -> Suite:
+    verdicts: Sequence[AnyVerdict] = report.verdicts
+    cases = [
+        Case(verdict.rule, verdict.title, verdict.result, verdict.cause, _explanation(verdict, report))
+        for verdict in verdicts
+    ]
+    return Suite(group, report.kind, cases, report.seconds, report.error_text)
 
 
 def _explanation(verdict: AnyVerdict, report: Report) -> str:
@@ -192,28 +168,6 @@ def read_weights(path: str | None) -> dict[str, float]:
 
 
 def gradescope(report: Report, weights: Mapping[str, float]) -> str:
-    """Return a report in the format of Gradescope's results.json.
-
-    A rule that was not judged gets no score. Gradescope rejects such a file unless it has a total, so the total is that
-    of the other rules, and the output says so.
-    """
-    verdicts: Sequence[AnyVerdict] = report.verdicts
-    tests = [
-        _gradescope_test(verdict, report, weights[verdict.rule]) for verdict in verdicts if verdict.rule in weights
-    ]
-    grade = grade_of({verdict.rule: verdict.result for verdict in verdicts}, weights)
-    data: dict[str, Any] = {"score": grade.certain, "tests": tests, "execution_time": report.seconds}
-    if report.error_text or grade.open or not verdicts:
-        warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
-        data["output"] = f"{warning}\n{report.error_text}".strip()
-    return msgspec.json.format(msgspec.json.encode(data)).decode()
-
-
-def _gradescope_test(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
-    passed = PASSED.get(verdict.result)
-    output = _explanation(verdict, report)
-    test: dict[str, Any] = {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output}
-    if passed is not None:
-        test["score"] = points if passed else 0.0
-        test["status"] = "passed" if passed else "failed"
-    return test
+    """Return a report in the format of Gradescope's results.json."""
+    warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
+    return gradescope_json(_suite("", report), weights, warning)
