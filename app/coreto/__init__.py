@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from coreto.core.settings import Settings
     from coreto.embedded.local_cluster import LocalCluster
     from coreto.exercises.node import Node
+    from coreto.exercises.testing import assert_passes
     from coreto.texts import SENTENCES
     from coreto.views.picture.draw import draw_svg
 
@@ -45,6 +46,7 @@ __all__ = [
     "TimedOutError",
     "UnreachableError",
     "__version__",
+    "assert_passes",
     "draw_svg",
 ]
 __version__ = "0.12.0"
@@ -54,6 +56,7 @@ _MODULES = {
     "Node": "exercises.node",
     "SENTENCES": "texts",
     "Settings": "core.settings",
+    "assert_passes": "exercises.testing",
     "draw_svg": "views.picture.draw",
 }
 """The module of each public name that is not in `client`."""

@@ -100,6 +100,7 @@ def load_node_class(file):
     if not Path(file).is_file():
         sys.exit(f"There is no file {file}.")
     sys.modules["coreto"] = sys.modules[__name__]  # so that `from coreto import Node` finds the class above
+    sys.path.append(str(Path(file).resolve().parent))  # for the modules beside it
     definitions = runpy.run_path(file).values()
     node_classes = [value for value in definitions if isinstance(value, type) and hasattr(value, "exercise")]
     if not node_classes:

@@ -10,7 +10,12 @@ import pytest
 
 from coreto.cli import main
 from coreto.cli.teaching import class_table
-from tests.support.exercises import own_version, solution_text, starter_path
+from coreto.cli.teaching.class_files import read_class
+from coreto.cli.teaching.class_roster import roster
+from coreto.exercises.our_files import OurFiles
+from coreto.teaching.manual import documents
+from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
+from tests.support.exercises import edited, own_version, solution_text, starter_path
 from tests.support.program import run
 
 pytestmark = pytest.mark.processes
@@ -159,12 +164,49 @@ def test_every_hand_in_has_a_row_that_says_what_was_found(tmp_path, monkeypatch)
     assert [row[-1] for row in table] == ["hand_in", *(row["hand_in"] for row in rows)]
 
 
-def test_helper_module_has_no_row_and_its_user_is_told_to_use_one_file(tmp_path, monkeypatch):
+def test_helper_module_has_no_row(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     files = {"ana.py": f"import util\n{RIGHT}", "util.py": "LIMIT = 1", "nina.py": "print(1)"}
     _status, rows, _skipped = rows_of(files, ".")
-    assert [(row["hand_in"], row["rule"]) for row in rows] == [("ana", "import"), ("nina", "no-node")]
-    assert "Use one file" in rows[0]["sentence"]
+    assert [(row["hand_in"], row["rule"]) for row in rows] == [("ana", None), ("nina", "no-node")]
+
+
+def test_hand_in_imports_its_own_files_and_the_library_but_nobody_elses(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    test = f"import pytest\n{STUDENT['second.py']}def test_it(): pass\n"
+    undeclared = edited(STUDENT["first.py"], {'exercise = "first"': "pass"})
+    hand_ins = {
+        "ana.zip": zipped({**STUDENT, "test_second.py": test, "links.py": TEACHER["links.py"] + "1 / 0"}),
+        "bia.zip": zipped({**STUDENT, "util/ids.py": "def new_id():\n    return 1 / 0"}),
+        "caio/second.py": STUDENT["second.py"],
+        "dora.py": "import answer\n" + undeclared,
+        "eva.py": "import caio.second\n" + undeclared,
+        "fabio/mine.py": "import model\n" + undeclared,
+        "gil/mine.py": undeclared,
+        "answer.py": undeclared,
+        "test_class.py": test,
+    }
+    files = {**TEACHER, "model.py": undeclared, "class.zip": zipped(hand_ins)}
+    _status, rows, skipped = rows_of(files, "class.zip", "--exercise", "task.py")
+    assert [(row["hand_in"], row["rule"]) for row in rows] == [
+        ("ana", None),
+        ("answer", None),
+        ("bia", "exception"),
+        *((name, "import") for name in ("caio", "dora", "eva", "fabio")),
+        ("gil", None),
+    ]
+    assert (rows[2]["line"], rows[2]["sentence"].split()[0], skipped) == (None, "util/ids.py:2:", [])
+    assert "answer.py is not part of this hand-in" in rows[4]["sentence"]
+
+
+@pytest.mark.parametrize("arguments", [["ana"], ["ana/lamport.py"], ["ana/*.py"], ["."]])
+def test_one_students_project_has_one_row_however_it_is_named(arguments, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    base = edited(RIGHT, {'exercise = "lamport"': ""})
+    main_file = 'import base\nclass Mine(base.LamportClock):\n    exercise = "lamport"'
+    write_files({"ana/base.py": base, "ana/lamport.py": main_file, "ana/test_it.py": "def test_it(): pass"})
+    (entry,) = roster(read_class(arguments), OurFiles(documents()))
+    assert (entry.file.name.name, entry.file.helpers["base"].source) == ("lamport.py", base)
 
 
 def test_unchanged_starter_is_named_as_ours(judged):

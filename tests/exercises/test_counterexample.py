@@ -16,6 +16,7 @@ from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.explaining.causes import loop_of
 from coreto.exercises.explaining.counterexample import ACTIONS_MAX, notes, relevant_steps, tell
+from coreto.exercises.explaining.differences import edits as statements_for
 from coreto.exercises.explaining.drawing import LANE_WIDTH, MARGIN, draw
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition, Schedule
 from coreto.exercises.student_code.solution import Solution
@@ -317,7 +318,9 @@ def test_each_row_in_the_terminal_agrees_with_the_run(case):
         )
         check_sentence(sentence, step, truth)
         if changes := truth.changes(step):
-            assert is_excerpt(details.pop(0), ", ".join(f"{name} = {text}" for name, text in changes.items()))
+            before = state.variables if (state := truth.state(step.node, truth.before(step))) else {}
+            parts = [part for name, text in changes.items() for part in statements_for(name, before.get(name), text)]
+            assert is_excerpt(details.pop(0), ", ".join(parts))
         if step in truth.round or (is_marked and failure.is_late):
             check_path(details.pop(), step, truth)
         check_actions(details, step)

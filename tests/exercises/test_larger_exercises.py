@@ -1,7 +1,5 @@
 """The optional parts of a task: clients, messages, nodes and faults."""
 
-import textwrap
-
 import pytest
 
 from coreto.exercises.engine.simulation import simulate
@@ -11,12 +9,10 @@ from coreto.exercises.planning.schedule import ClientStart, Crash, LinkEffect, L
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.trace import FailureError, Send, StepKind
 from coreto.texts import LANGUAGES
+from tests.exercises.example_tasks import EXAMPLES, SOLUTIONS, TASKS, task_with
 from tests.support.exercises import ROOT, diagram_of, edited, task_search
 from tests.support.repetitions import repetitions
 
-EXAMPLES = ("gossip", "key_value")
-TASKS = {name: (ROOT / f"docs/en/exercises/{name}.py").read_text("utf-8") for name in EXAMPLES}
-SOLUTIONS = {name: (ROOT / f"tests/exercises/{name}_node.py").read_text("utf-8") for name in EXAMPLES}
 ALL_FAULTS = ["losses", "delays", "duplicates", "long-partitions", "restarts", "permanent-crashes", "lossy-crashes"]
 ECHO = """from coreto import Node
 class Echo(Node):
@@ -44,17 +40,6 @@ have = {report.node for report in run.reports} & set(run.up)
 if have and have != set(run.up):
     run.fail("only some have it")
 """
-
-
-def task_with(level=(), requests="yield 1, client(random)", client="yield 0, 1, {'id': 1}", check_end="pass"):
-    bodies = {
-        "client(random)": client,
-        "requests(nodes, random)": requests,
-        "check_report(run, report)": "pass",
-        "check_end(run)": check_end,
-    }
-    functions = "".join(f"def {head}:\n{textwrap.indent(body, '    ')}\n" for head, body in bodies.items())
-    return f'"""A task."""\nNAME, REPORTS = "task", [{{"id": int}}]\nLEVELS = {{"only": {level}}}\n{functions}'
 
 
 def runs_of(search, seeds):

@@ -28,6 +28,7 @@ AUDITED = {
     "benchmark/runs.py": TEMPORARY,
     "cli/about/guide.py": "writes only into an empty folder",
     "cli/launch/server_name.py": OWN_STATE,
+    "cli/teaching/autograding.py": NAMED_OUTPUT,
     "cli/teaching/class_table.py": NAMED_OUTPUT,
     "cli/teaching/exercises.py": NAMED_OUTPUT,
     "cli/tools/check_class.py": NAMED_OUTPUT,

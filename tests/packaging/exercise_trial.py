@@ -6,6 +6,8 @@ import subprocess
 import sys
 import zipfile
 
+from coreto.exercises.student_code.imports import STANDARD_MODULES
+from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import ROOT, solution_text
 
 SET_ORDER = "''.join(set('abcdefghijklmnop'))"
@@ -52,3 +54,8 @@ def try_exercises(run, folder):
     (folder / "store.py").write_bytes((ROOT / "docs/en/exercises/key_value.py").read_bytes())
     (folder / "abd.py").write_bytes((ROOT / "tests/exercises/key_value_node.py").read_bytes())
     assert "No failure" in run("simulate", "abd.py", "--exercise", "store.py", "--seeds", "0-1")
+
+    uses = f"import {', '.join(STANDARD_MODULES)}\nhmac.digest(b'k', b'm', 'sha256'); decimal.Decimal(1)\n"
+    write_files({**TEACHER, **STUDENT, "second.py": uses + STUDENT["second.py"]}, folder)
+    output = run("simulate", "second.py", "--exercise", "task.py", "--seeds", "0-3", "--gradescope", "results.json")
+    assert json.loads((folder / "results.json").read_text("utf-8"))["score"] == 2, output

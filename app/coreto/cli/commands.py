@@ -785,6 +785,8 @@ COMMANDS = (
                      "your rights, like any program"), dest="due_exercise"),
             value("--level", "N", int, N_("test only this level of the exercise")),
             value("--page", "FILE", Path, N_("draw the exercise's failure in this HTML file")),
+            value("--junit", "FILE", None, N_("also write the results as JUnit XML"), dest="levels_junit"),
+            value("--gradescope", "FILE", None, N_("also write the results for Gradescope"), dest="levels_gradescope"),
             DATA._replace(help=N_("data folder in which a solved exercise is remembered")),
         ),
         *under(

@@ -40,7 +40,9 @@ ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
 USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
 """For each command, the settings whose name means something else for another command, and that other command. For
 example, `rate` above the tables applies to both `bench` and `bot`, so `bench` prints a warning."""
-COMMAND_LINE_ONLY = frozenset({"erased_user", "erased_entry", "class_csv", "due_exercise"})
+COMMAND_LINE_ONLY = frozenset(
+    {"erased_user", "erased_entry", "class_csv", "due_exercise", "levels_junit", "levels_gradescope"}
+)
 """Flags that no setting fills, by their `dest`. For example, `user = "ana"` is meant for the chat, and must not make
 `coreto erase` erase her texts."""
 ON = frozenset({"1", "true", "yes", "on"})

@@ -8,5 +8,5 @@ In this package, *learner* means that student, not a non-voting server. Read in 
 4. `engine`: simulates a schedule, and records a `trace`.
 5. `search`: tries many seeds; `shrinking` simplifies a schedule that fails.
 6. `explaining`: turns the failed run into a diagram.
-7. `workers`: runs the search in child processes, with time and memory limits.
+7. `workers`: runs the search in child processes, with time and memory limits. `testing` runs it in the caller's.
 """

@@ -8,6 +8,7 @@ A level is tested with many seeds. Each seed gives these runs, as far as the lev
 4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
 5. *Outages*: the blind run again, with a long partition, a long loss or a lost minority (`outages`).
 6. *Short* runs, which search message orders until their step budget is spent (`short_runs`).
+7. In a level with short runs: runs that are timed by the solution's start-up (`start_up_runs`).
 
 A *source* is a function that draws faults, or a whole run, from a random generator. A *strike* is a group of faults in
 an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. Levels are numbered from 1.
@@ -15,7 +16,7 @@ an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from random import Random
 from typing import NamedTuple
@@ -57,6 +58,13 @@ from coreto.exercises.planning.schedule import (
     restarts,
 )
 from coreto.exercises.planning.short_runs import with_shuffle
+from coreto.exercises.planning.start_up_runs import (
+    BRIDGE_PERIOD,
+    SLOW_SECONDS_MAX,
+    SLOW_SECONDS_MIN,
+    with_early_bridge,
+    with_later_faults,
+)
 from coreto.exercises.planning.strikes import (
     DELAY_HARMS,
     DUPLICATE_HARMS,
@@ -70,6 +78,7 @@ from coreto.exercises.planning.strikes import (
 from coreto.texts import N_, _
 from coreto.texts.user_text import excerpt
 
+DEFAULT_SEEDS = range(200)
 _SOURCES_BY_FAULT: dict[str, tuple[FaultSource, ...]] = {
     "losses": (losses,),
     "delays": (delays,),
@@ -167,9 +176,21 @@ class Exercise(NamedTuple):
         """The name of the starter. A teacher's file is often named after its exercise, so her starter is not."""
         return self.name.replace("-", "_") + (".py" if self.is_ours else "_node.py")
 
-    def level_heading(self, level_number: int) -> str:
+    def level_numbers(self, only: int | None = None) -> range:
+        """Return all levels, or only this one. Raise `ValueError` if it doesn't exist."""
+        numbers = range(1, len(self.levels) + 1)
+        if only is None:
+            return numbers
+        if only not in numbers:
+            raise ValueError(_("The exercise {name} has the levels 1 to {count}.", name=self.name, count=len(numbers)))
+        return range(only, only + 1)
+
+    def level_title(self, level_number: int) -> str:
         title = self.levels[level_number - 1].title
-        title = _(title) if self.is_ours else title
+        return _(title) if self.is_ours else title
+
+    def level_heading(self, level_number: int) -> str:
+        title = self.level_title(level_number)
         return _("level {number} of {count}, {title}", number=level_number, count=len(self.levels), title=title)
 
     def runs_per_seed(self, level_number: int) -> int:
@@ -208,6 +229,19 @@ class Exercise(NamedTuple):
         schedule = Schedule(seed, min(level.cluster.node_counts), cluster=level.cluster, variant=variant)
         random = Random(f"{seed}/short/{variant}")
         return with_shuffle(random, self._with_requests(random, schedule), level.harms)
+
+    def start_up_schedules(self, level_number: int, seed: int, response_seconds: float) -> Iterator[Schedule]:
+        """`response_seconds` is the shortest time from first request to first report in the seed's other runs."""
+        level = self.levels[level_number - 1]
+        is_slow = SLOW_SECONDS_MIN <= response_seconds < SLOW_SECONDS_MAX
+        if is_slow:
+            schedules = self.draw_schedules(level_number, seed)
+            yield from (with_later_faults(schedule, response_seconds) for schedule in schedules if schedule.faults)
+        if forgetful_bridges in level.fault_sources and seed % BRIDGE_PERIOD == 0:
+            smallest = Schedule(seed, min(level.cluster.node_counts), cluster=level.cluster)
+            start = round(response_seconds - 1, 2) if is_slow else 0.0
+            if bridged := with_early_bridge(self._with_requests(Random(seed), smallest), start):
+                yield bridged
 
     def draw_schedule(self, level_number: int, seed: int) -> Schedule:
         """Return the blind run of one seed."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from collections.abc import Hashable
+from typing import TYPE_CHECKING, Any, ClassVar
 
 
 class Node:
@@ -19,6 +20,8 @@ class Node:
     peers: list[int]
     """The numbers of all other nodes."""
     _driver: Any
+    if TYPE_CHECKING:
+        setup: Any  # not `dict`: in a task without set-up data, a subclass may use the name for anything
 
     # Handlers
 
@@ -28,7 +31,7 @@ class Node:
     def on_message(self, sender: int, message: dict[str, Any]) -> None:
         """A message from the node `sender` has arrived."""
 
-    def on_timer(self, name: str) -> None:
+    def on_timer(self, name: Any) -> None:  # noqa: ANN401 -- an override may declare the type of its own names
         """The timer with this name has fired."""
 
     def on_request(self, request: dict[str, Any]) -> None:
@@ -40,11 +43,11 @@ class Node:
         """Send a copy of `message` to the node `receiver`."""
         self._driver.send(receiver, message)
 
-    def set_timer(self, name: str, seconds: float) -> None:
+    def set_timer(self, name: Hashable, seconds: float) -> None:
         """Call `on_timer(name)` once, after `seconds`. This replaces a running timer of the same name."""
         self._driver.set_timer(name, seconds)
 
-    def cancel_timer(self, name: str) -> None:
+    def cancel_timer(self, name: Hashable) -> None:
         """Stop the timer with this name, if it is running."""
         self._driver.cancel_timer(name)
 

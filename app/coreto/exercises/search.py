@@ -7,12 +7,13 @@ tried after that, because another failure may be shorter to read.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import math
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
-from coreto.exercises.engine.goal import LONG_HOLD_SEED
+from coreto.exercises.engine.goal import LONG_HOLD_PERIOD, LONG_HOLD_SEED
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.judges.judge import Judge
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Schedule
@@ -21,7 +22,7 @@ from coreto.exercises.shrinking import FailedRun, has_searched_enough, length_of
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.tasks.loader import load_exercise
-from coreto.exercises.trace import FLOOD, Failure, FailureError, Run, Send, Step
+from coreto.exercises.trace import FLOOD, Failure, FailureError, Report, Run, Send, Step
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
@@ -102,13 +103,15 @@ class Search:
         self._simulate(judge)
         return judge.warnings()
 
-    def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
+    def test_level(
+        self, level: int, seeds: Sequence[int], on_seed: Callable[[int], None] | None = None
+    ) -> FailedRun | None:
         """Return the shortest failure that was found, or None if all seeds pass."""
 
         def test(seed: int) -> SeedResult:
             if on_seed is not None:
                 on_seed(seed)
-            return seed, self.test_seed(level, seed, seed < seeds.start + REPEATED_SEEDS)
+            return seed, self.test_seed(level, seed, seed in seeds[:REPEATED_SEEDS])
 
         return shortest_failure(map(test, seeds))
 
@@ -117,19 +120,40 @@ class Search:
 
         A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
         """
-        step_count = 0
-        for schedule in self.exercise.draw_schedules(level, seed):
-            run = self._checked_run(schedule)
-            step_count += len(run.steps)
+        is_thorough = is_repeated or seed % LONG_HOLD_PERIOD == LONG_HOLD_SEED
+        if self.exercise.judge.may_skip_idling and not is_thorough and self._passes_quickly(level, seed):
+            return None
+        for schedule, run in self._runs(level, seed):
+            self._raise_task_mistake(run)
             if run.failure is not None or is_repeated:
                 self._repeat(schedule, run)
             if run.failure is not None:
                 return self._shrink(schedule, run)
-        if not self.exercise.levels[level - 1].has_short_runs:
-            return None
-        return self.test_short_runs(level, seed, BUDGET_SHARE * step_count)
+        return None
 
     def test_short_runs(self, level: int, seed: int, step_budget: float) -> FailedRun | None:
+        for schedule, run in self._failed_short_runs(level, seed, step_budget):
+            self._repeat(schedule, run)
+            return self._shrink(schedule, run)
+        return None
+
+    def _passes_quickly(self, level: int, seed: int) -> bool:
+        """A run that skips idle time never fails a solution. It only makes `test_seed` run the seed in full."""
+        return all(run.failure is None for _schedule, run in self._runs(level, seed, skips_idling=True))
+
+    def _runs(self, level: int, seed: int, *, skips_idling: bool = False) -> Iterator[tuple[Schedule, Run]]:
+        step_count, response_seconds = 0.0, math.inf
+        for schedule in self.exercise.draw_schedules(level, seed):
+            run = self._run(replace(schedule, skips_idling=skips_idling))
+            step_count += len(run.steps) + run.skipped_steps
+            response_seconds = min(response_seconds, _response_seconds(schedule, run))
+            yield schedule, run
+        if self.exercise.levels[level - 1].has_short_runs:
+            yield from self._failed_short_runs(level, seed, BUDGET_SHARE * step_count)
+            for schedule in self.exercise.start_up_schedules(level, seed, response_seconds):
+                yield schedule, self._run(schedule)
+
+    def _failed_short_runs(self, level: int, seed: int, step_budget: float) -> Iterator[tuple[Schedule, Run]]:
         variant = 0
         while step_budget > 0:
             variant += 1
@@ -143,9 +167,7 @@ class Search:
             schedule = replace(schedule, shuffle=None, faults=run.shuffled_faults)
             run = self._checked_run(schedule)
             if run.failure is not None:
-                self._repeat(schedule, run)
-                return self._shrink(schedule, run)
-        return None
+                yield schedule, run
 
     def inspect(self, schedule: Schedule, *, is_traced: bool = False) -> FailedRun | None:
         """Run one schedule as it is, and return the run with its variables if it fails. Tracing adds its lines."""
@@ -156,6 +178,10 @@ class Search:
         finally:
             monitor.is_tracing = False
         return None if run.failure is None else FailedRun(schedule, run, run.failure)
+
+    def show(self, schedule: Schedule) -> None:
+        """Run a schedule only for the student's output and breakpoints."""
+        self._run(schedule)
 
     def replay(self, failure: Failure, schedule: Schedule, call_count: int) -> FailedRun | None:
         """Repeat a run that met a limit in another process. The handler that met it is not called."""
@@ -175,26 +201,31 @@ class Search:
         return count / len(COUNTED_SEEDS)
 
     def _repeat(self, schedule: Schedule, run: Run) -> None:
-        # Floods and large clusters have too many steps to record the state after each.
+        # Floods and large clusters have too many steps to check for shared state after each.
         is_flood = run.failure is not None and run.failure.rule == FLOOD
-        is_inspected = not is_flood and schedule.node_count <= SMALL_CLUSTER_MAX
-        _check_repeatable(self.solution, self.exercise.judge, run, self._run(schedule, is_inspected=is_inspected))
+        is_audited = not is_flood and schedule.node_count <= SMALL_CLUSTER_MAX
+        second_run = self._simulate(self.exercise.judge(schedule), is_audited=is_audited)
+        _check_repeatable(self.solution, self.exercise.judge, run, second_run)
 
     def _checked_run(self, schedule: Schedule) -> Run:
-        """Raise a mistake of the exercise. Shrinking skips such a run instead: the teacher has not asked for it."""
         run = self._run(schedule)
+        self._raise_task_mistake(run)
+        return run
+
+    @staticmethod
+    def _raise_task_mistake(run: Run) -> None:
+        """Shrinking skips such a run instead: the teacher has not asked for it."""
         if run.failure is not None and run.failure.rule == EXERCISE_MISTAKE:
             raise FailureError(run.failure)
-        return run
 
     def _run(self, schedule: Schedule, *, is_inspected: bool = False) -> Run:
         return self._simulate(self.exercise.judge(schedule), is_inspected=is_inspected)
 
-    def _simulate(self, judge: Judge, *, is_inspected: bool = False) -> Run:
+    def _simulate(self, judge: Judge, *, is_inspected: bool = False, is_audited: bool = False) -> Run:
         solution = self.solution
         solution.monitor.begin_run(judge.schedule)
         with solution.console.as_standard_streams():
-            return simulate(solution, judge, is_inspected=is_inspected)
+            return simulate(solution, judge, is_inspected=is_inspected, is_audited=is_audited)
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None
@@ -205,6 +236,11 @@ class Search:
         if failed_run is None:
             raise _not_repeatable(self.solution)
         return failed_run
+
+
+def _response_seconds(schedule: Schedule, run: Run) -> float:
+    report_times = (step.time for step in run.steps if Report in map(type, step.actions))
+    return next(report_times, math.inf) - min(schedule.start_times, default=0.0)
 
 
 def _check_repeatable(solution: Solution, judge: type[Judge], first_run: Run, second_run: Run) -> None:

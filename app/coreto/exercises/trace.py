@@ -9,15 +9,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import Enum
-from itertools import groupby
 from typing import Any, NamedTuple
 
 from coreto.exercises.planning.schedule import Fault
+from coreto.exercises.source_map import (
+    format_lines,
+)
 
 
 @dataclass(slots=True)
 class Send:
-    """A call of `Node.send`. In every action, `line` is the line of the call in the learner's file."""
+    """A call of `Node.send`. In every action, `line` is the line of the call (see `source_map`)."""
 
     line: int
     receiver: int
@@ -134,9 +136,7 @@ class Step:
     @property
     def line_ranges(self) -> str:
         """`lines` as text, with consecutive lines as a range: 12-14, 31."""
-        groups = groupby(enumerate(self.lines), lambda pair: pair[1] - pair[0])
-        ranges = [[line for _index, line in group] for _offset, group in groups]
-        return ", ".join(f"{lines[0]}-{lines[-1]}" if lines[1:] else str(lines[0]) for lines in ranges)
+        return format_lines(self.lines)
 
     @property
     def is_client_request(self) -> bool:
@@ -183,6 +183,8 @@ class Run(NamedTuple):
     end_time: float = 0.0
     shuffled_faults: tuple[Fault, ...] = ()
     """The faults that a short run injected."""
+    skipped_steps: float = 0.0
+    """An estimate of the steps that `idling` saved."""
 
 
 class FailureError(Exception):

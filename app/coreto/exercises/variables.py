@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-import json
+import sys
 from collections import deque
 from enum import Enum
 from itertools import islice
+from json.encoder import encode_basestring
+from queue import Queue
 
 from coreto.exercises.node import Node
 
@@ -13,26 +15,39 @@ DEPTH_MAX = 5
 """Deeper values are left out; an object may contain itself."""
 ITEMS_MAX = 50
 """Maximum items that are shown of one collection."""
+OUTER_ITEMS_MAX = 250
+"""The same for the outermost collection. It is often a log, which changes at its end."""
 
 
 def variables_of(node: Node) -> dict[str, str]:
     """Return the variables that the learner's code has created in a node."""
-    return {name: describe(value) for name, value in vars(node).items() if name not in Node.__annotations__}
+    return {name: _describe_variable(value) for name, value in vars(node).items() if name not in Node.__annotations__}
+
+
+def _describe_variable(value: object) -> str:
+    # Most steps leave a variable unchanged, so let them share one string.
+    return sys.intern(describe(value))
 
 
 def describe(value: object, depth: int = 0) -> str:
     """Return a value much as Python writes it, but the same in every run, and without calling the learner's code."""
+    if type(value) is str:  # the most common values first: a diagram describes millions
+        return encode_basestring(value)
+    if value is None or (type(value) is int and value.bit_length() <= 64):
+        return repr(value)
+    if isinstance(value, Queue):
+        value = getattr(value, "queue", ())
     if isinstance(value, Enum):
         return str(value.name)
     if isinstance(value, float):
         return repr(round(value, 3) + 0.0)  # adding turns -0.0 into 0.0
     if isinstance(value, str):
-        return json.dumps(value, ensure_ascii=False)
-    if isinstance(value, dict | list | tuple | deque | set | frozenset):
+        return encode_basestring(value)
+    if isinstance(value, (dict, list, tuple, deque, set, frozenset)):
         return _describe_collection(value, depth) if depth < DEPTH_MAX else "…"
     if isinstance(value, int) and value.bit_length() > 1000:  # `repr` raises ValueError for a very long number
         return "…"
-    if type(value).__module__ in ("builtins", "itertools") and not callable(value):
+    if type(value).__module__ in ("builtins", "itertools", "array", "decimal", "uuid") and not callable(value):
         return repr(value).partition(" at 0x")[0]
     if isinstance(value, Node) or callable(value) or depth >= DEPTH_MAX:
         return f"<{type(value).__name__}>"
@@ -44,12 +59,13 @@ def _describe_collection(
     items: dict[object, object] | list[object] | tuple[object, ...] | deque[object] | set[object] | frozenset[object],
     depth: int,
 ) -> str:
-    rest = [f"… {len(items) - ITEMS_MAX} +"] if len(items) > ITEMS_MAX else []
+    limit = ITEMS_MAX if depth else OUTER_ITEMS_MAX
+    rest = [f"… {len(items) - limit} +"] if len(items) > limit else []
     if isinstance(items, dict):
-        pairs = islice(items.items(), ITEMS_MAX)
+        pairs = islice(items.items(), limit)
         texts = [f"{describe(key, depth + 1)}: {describe(item, depth + 1)}" for key, item in pairs]
         return "{" + ", ".join(texts + rest) + "}"
-    texts = [describe(item, depth + 1) for item in islice(items, ITEMS_MAX)]
+    texts = [describe(item, depth + 1) for item in islice(items, limit)]
     if isinstance(items, set | frozenset):
         texts.sort(key=lambda text: (len(text) if text.isdigit() else 0, text))  # node 2 before node 10
         return "{" + ", ".join(texts + rest) + "}" if items else "set()"

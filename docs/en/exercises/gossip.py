@@ -7,7 +7,7 @@ request or fault, it gets {"read": True}, and reports all that it knows:
     self.report(numbers=[417, 902])
 
 1. The final read has every number that was given, and no other.
-2. Without faults, a run may use 30 messages per node, on average.
+2. Without faults, the first 12 s may use 30 messages per node, on average.
 """
 
 NAME = "gossip"
@@ -43,9 +43,10 @@ def check_end(run):
     for message in run.messages:
         if message.receiver not in run.setup[message.sender]["neighbours"]:
             run.fail(f"Node {message.receiver} is not a neighbour.", message)
-    count, budget = len(run.messages), 30 * len(run.nodes)
+    counted = [message for message in run.messages if message.time < 12]
+    count, budget = len(counted), 30 * len(run.nodes)
     if count > budget and not run.has_faults:
-        run.fail(f"{count} messages; the budget is {budget}.", *run.messages)
+        run.fail(f"{count} messages; the budget is {budget}.", *counted)
     last = {report.node: report.time for report in run.reports}
     for request in run.requests:
         if "read" in request.data and last.get(request.node, 0) < request.time:

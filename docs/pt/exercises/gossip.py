@@ -7,7 +7,7 @@ requisição ou falha, recebe {"read": True} e informa todos os que conhece:
     self.report(numbers=[417, 902])
 
 1. A leitura final tem todos os números recebidos pelos nós, e nenhum outro.
-2. Sem falhas, uma execução pode usar, em média, 30 mensagens por nó.
+2. Sem falhas, os primeiros 12 s podem usar, em média, 30 mensagens por nó.
 """
 
 NAME = "gossip"
@@ -43,9 +43,10 @@ def check_end(run):
     for message in run.messages:
         if message.receiver not in run.setup[message.sender]["neighbours"]:
             run.fail(f"O nó {message.receiver} não é vizinho.", message)
-    count, budget = len(run.messages), 30 * len(run.nodes)
+    counted = [message for message in run.messages if message.time < 12]
+    count, budget = len(counted), 30 * len(run.nodes)
     if count > budget and not run.has_faults:
-        run.fail(f"{count} mensagens; o limite é {budget}.", *run.messages)
+        run.fail(f"{count} mensagens; o limite é {budget}.", *counted)
     last = {report.node: report.time for report in run.reports}
     for request in run.requests:
         if "read" in request.data and last.get(request.node, 0) < request.time:

@@ -314,7 +314,7 @@ def python_rows():
     for name in coreto.client.__all__:
         if name not in ("Client", "Subscription"):
             yield f"`{name}`", summary(getattr(coreto.client, name))
-    for function in (draw.draw_svg, draw.draw_text, draw.plot_svg, draw.plot_text):
+    for function in (draw.draw_svg, draw.draw_text, draw.plot_svg, draw.plot_text, coreto.assert_passes):
         yield call(function.__name__, function), summary(function)
 
 

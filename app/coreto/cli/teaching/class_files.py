@@ -1,8 +1,8 @@
 """Reads the exercise files that the students of a class have handed in, from folders and archives.
 
 This is the first step of `coreto simulate FOLDER`; `class_roster` and `class_table` follow. A solution is a file with a
-subclass of `Node`. This module looks for one in the text, and runs no file. A file without one is never run later
-either.
+subclass of `Node`. This module looks for one in the text, and runs no file. A file without one runs only if a
+solution imports it.
 """
 
 from __future__ import annotations
@@ -16,6 +16,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.cli.statuses import USAGE, CommandError
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+)
 from coreto.exercises.student_code.source_clues import may_have_node
 from coreto.exercises.student_code.source_files import (
     NOTEBOOK_ENDING,
@@ -53,9 +57,11 @@ class ClassFile(NamedTuple):
     content: Content
     source: str = ""
     problem: str = ""
+    helpers: Helpers = NO_HELPERS
+    """Filled in by `class_projects`."""
 
     def for_judging(self) -> HandIn:
-        return HandIn(str(self.name), self.source, self.problem)
+        return HandIn(str(self.name), self.source, self.problem, self.helpers)
 
 
 def read_class(names: Iterable[str]) -> dict[Path, list[ClassFile]]:

@@ -13,9 +13,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.cli.teaching.class_files import ClassFile, Content, in_order
-from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.cli.teaching.class_projects import ProjectRules, helper_paths, is_test, reader_of
+from coreto.exercises.catalogue import Exercise
 from coreto.exercises.our_files import OurFile, OurFiles
-from coreto.exercises.student_code.source_clues import imported_names
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+)
+from coreto.exercises.student_code.helper_files import Reader, read_from_disk
 from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.texts import _
 from coreto.tools.check.classes.archives import archive_ending
@@ -39,20 +44,62 @@ class Entry(NamedTuple):
     """Why there is nothing to judge: `NO_NODE` or `OUR_SOLUTION`."""
 
 
-def roster(files_by_root: dict[Path, list[ClassFile]], our_files: OurFiles, due: Exercise | None = None) -> list[Entry]:
+def roster(
+    files_by_root: dict[Path, list[ClassFile]],
+    our_files: OurFiles,
+    due: Exercise | None = None,
+    library: Helpers = NO_HELPERS,
+    *,
+    is_one_student: bool = False,
+) -> list[Entry]:
     """Return the rows in the order of their names."""
-    starter_stems = {Path(exercise.file_name).stem for exercise in (*EXERCISES.values(), due) if exercise}
+    rules = ProjectRules(due, library)
+    all_files = [file for files in files_by_root.values() for file in files]
+    class_names = {file.name for file in all_files}
     entries: list[Entry] = []
     for root, files in files_by_root.items():
-        solutions = [file for file in files if file.content is Content.NODE]
-        ours = {file.name: kind for file in solutions if (kind := our_files.recognize(file.source))}
-        own_names = [file.name for file in solutions if not _is_from_manual(file.name, ours)]
-        for hand_in, own_files in _hand_ins(root, files, own_names, starter_stems).items():
-            entries += _entries(hand_in, in_order(own_files), ours)
-    # A module that a solution imports from its folder is no hand-in of its own.
-    helpers = _helper_names([entry.file for entry in entries if entry.file])
-    entries = [entry for entry in entries if entry.file or entry.name not in helpers]
-    return sorted(entries, key=lambda entry: natural_sort_key(entry.name))
+        nodes = [file for file in files if file.content is Content.NODE]
+        ours = {file.name: kind for file in nodes if (kind := our_files.recognize(file.source))}
+        own_files = [file for file in files if not _is_from_manual(file.name, ours)]
+        project_reader = _project_reader(root, own_files, all_files, rules)
+        if is_one_student and project_reader is None:
+            project_reader = reader_of(all_files)
+        if project_reader:
+            nodes = [file for file in rules.solutions(own_files, project_reader) if file.content is Content.NODE]
+        own_names = [file.name for file in nodes if not _is_from_manual(file.name, ours) and not is_test(file)]
+        for hand_in, its_files in _hand_ins(root, files, own_names, rules.starter_stems).items():
+            solutions = rules.solutions(in_order(its_files), project_reader or reader_of(its_files, class_names))
+            is_loose = all(file.name.parent == hand_in.parent for file in its_files)
+            if solutions or not is_loose or not all(is_test(file) or rules.is_library_copy(file) for file in its_files):
+                entries += _entries(hand_in, in_order(its_files), solutions, ours)
+    return sorted(_without_loose_helpers(entries, rules), key=lambda entry: natural_sort_key(entry.name))
+
+
+def _project_reader(
+    root: Path, files: list[ClassFile], all_files: list[ClassFile], rules: ProjectRules
+) -> Reader | None:
+    """If one of the command's arguments is a single student's work, return the files that it may import."""
+    if [file.name for file in files] != [root]:
+        return reader_of(files) if rules.is_one_project(files) else None
+    # A file that is named by itself imports from its folder, unless that is the class's folder.
+    neighbours = [file for file in all_files if root.absolute().parent in file.name.absolute().parents]
+    return read_from_disk if len(neighbours) == 1 or rules.is_one_project(neighbours) else None
+
+
+def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterator[Entry]:
+    """Each file in the top folder has become a hand-in, even one that a solution there imports."""
+    judged = [entry.file for entry in entries if entry.file]
+    imported = {path for file in judged for path in helper_paths(file)}
+    for entry in entries:
+        if entry.file is not None:
+            importers = [file for file in judged if entry.file.name in helper_paths(file, only_importable=True)]
+            is_helper = any(
+                rules.is_helper_of(entry.file, f) and f.name not in helper_paths(entry.file) for f in importers
+            )
+        else:
+            is_helper = entry.rule == NO_NODE and Path(entry.name) in imported
+        if not is_helper:
+            yield entry
 
 
 def _hand_ins(
@@ -102,10 +149,11 @@ def _is_from_manual(name: Path, ours: dict[Path, OurFile]) -> bool:
     return name in ours and name.parent.name == MANUAL_FOLDER and sum(other.parent == name.parent for other in ours) > 1
 
 
-def _entries(path: Path, files: list[ClassFile], ours: dict[Path, OurFile]) -> Iterator[Entry]:
+def _entries(
+    path: Path, files: list[ClassFile], candidates: list[ClassFile], ours: dict[Path, OurFile]
+) -> Iterator[Entry]:
     """Yield the rows of one hand-in: one for each possible solution, or else one that says why there is none."""
     hand_in = path.name or path.resolve().name
-    candidates = [file for file in files if file.content in (Content.NODE, Content.UNREADABLE)]
     own_candidates = [file for file in candidates if not _is_from_manual(file.name, ours)]
     for file in own_candidates:
         if ours.get(file.name) is OurFile.SOLUTION:
@@ -133,8 +181,3 @@ def _what_was_found(files: list[ClassFile]) -> str:
     if len(files) == 1 and files[0].content is Content.NO_NODE and not files[0].source.strip():
         return _("{file} is empty.", file=files[0].name.name)
     return _("No subclass of Node was found in: {files}.", files=name_list([file.name.name for file in files]))
-
-
-def _helper_names(judged_files: list[ClassFile]) -> set[str]:
-    """Return the names of the modules that the judged files would import from their own folders."""
-    return {str(file.name.with_name(f"{name}.py")) for file in judged_files for name in imported_names(file.source)}

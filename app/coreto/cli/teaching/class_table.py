@@ -9,16 +9,25 @@ from __future__ import annotations
 import argparse
 import sys
 from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
+from coreto.cli.teaching.autograding import ResultFiles
 from coreto.cli.teaching.class_files import ClassFile, Content, read_class, skipped
-from coreto.cli.teaching.class_roster import Entry, roster
+from coreto.cli.teaching.class_projects import helper_paths, is_test
+from coreto.cli.teaching.class_roster import NO_NODE, Entry, roster
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS, chosen_levels, chosen_seeds
 from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
 from coreto.exercises.our_files import OurFiles
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    HelperLine,
+)
+from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.trace import Failure
@@ -31,6 +40,7 @@ from coreto.output.tables import table_lines
 from coreto.teaching.manual import documents
 from coreto.texts import N_, _
 from coreto.texts.user_text import reason_of, with_home
+from coreto.tools.compose.folders import name_list
 
 _HEADINGS = {
     "file": N_("file"),
@@ -54,28 +64,29 @@ NO_SOLUTION = "no solution"
 Row = dict[str, str | float | None]
 
 
-def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> int:
+def run_class(
+    options: argparse.Namespace, own: OwnExercise | None = None, result_files: ResultFiles | None = None
+) -> int:
     """Return 2 if the exercise has a mistake; else 1 if a file fails; else 3 if a file has no verdict; else 0."""
     own = own or own_exercise_of(options.due_exercise)
     due = own.exercise if own else EXERCISES.get(name_in(options.due_exercise or ""))
-    assignment = _assignment(options, due, own)
+    assignment = _assignment(options, due, own)._replace(wants_explanations=result_files is not None)
     if options.page is not None:
         raise CommandError(_("--page draws the failure of one file. Name that file alone."), USAGE)
     csv_path = None if options.class_csv is None else Path(with_home(options.class_csv))
     if csv_path is not None and (csv_path.is_dir() or csv_path.suffix == ".py" or not csv_path.parent.is_dir()):
         raise CommandError(_("--csv needs the name of a file in an existing folder, such as class.csv."), USAGE)
-    files_by_root = read_class(options.files)
-    for root_files in files_by_root.values():
-        root_files[:] = [file for file in root_files if not _is_teachers(file, csv_path, own)]
-    files = [file for root_files in files_by_root.values() for file in root_files]
-    skipped_names = skipped(files)
-    entries = roster(files_by_root, OurFiles(documents(), [own.starter()] if own else []), due)
+    outputs = [path for path in (csv_path, *(result_files.paths if result_files else ())) if path]
+    entries, skipped_names = _read_roster(options, outputs, due, own)
     hand_ins = [entry.file.for_judging() for entry in entries if entry.file]
-    if not any(file.content in (Content.NODE, Content.UNREADABLE) for file in files):
-        sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
-        other_language = other_language_sentence(file.name for file in files)
-        raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
-    verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options)
+
+    def write_results(verdicts: list[FileVerdict]) -> None:
+        if result_files:
+            by_name = {verdict.name: verdict for verdict in verdicts}
+            result_files.write([_verdict_to_write(entry, by_name.get(entry.name)) for entry in entries])
+
+    verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options, write_results)
+    write_results(verdicts)
     counted_exercises = {verdict.exercise for verdict in verdicts if verdict.exercise and verdict.messages is not None}
     solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises & EXERCISES.keys()}
     verdicts_by_name = {verdict.name: verdict for verdict in verdicts}
@@ -96,8 +107,54 @@ def run_class(options: argparse.Namespace, own: OwnExercise | None = None) -> in
     return _exit_status(verdicts)
 
 
+def _read_roster(
+    options: argparse.Namespace, outputs: list[Path], due: Exercise | None, own: OwnExercise | None
+) -> tuple[list[Entry], list[str]]:
+    """Return the rows, and the names of the Python files that nothing uses."""
+    files_by_root = read_class(options.files)
+    for root_files in files_by_root.values():
+        root_files[:] = [file for file in root_files if not _is_teachers(file, outputs, own)]
+    files = [file for root_files in files_by_root.values() for file in root_files]
+    our_files = OurFiles(documents(), [own.starter()] if own else [])
+    library = own.file.library if own else NO_HELPERS
+    is_one_student = options.levels_gradescope is not None
+    entries = roster(files_by_root, our_files, due, library, is_one_student=is_one_student)
+    if all(entry.rule == NO_NODE for entry in entries):
+        sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
+        other_language = other_language_sentence(file.name for file in files)
+        raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
+    used = {path for entry in entries if entry.file for path in (entry.file.name, *helper_paths(entry.file))}
+    if is_one_student:
+        entries = [_only_submission(entries, due)]
+    return entries, skipped(file for file in files if file.name not in used and not is_test(file))
+
+
+def _only_submission(entries: list[Entry], due: Exercise | None) -> Entry:
+    """Gradescope grades one student at a time, whose folder may also hold solutions to other exercises."""
+    solutions = [entry for entry in entries if entry.rule != NO_NODE]
+    if due is not None:
+        declared = [(entry, entry.file and declared_exercise(entry.file.source)) for entry in solutions]
+        solutions = [entry for entry, name in declared if name in (None, due.name)] or solutions
+    if len(solutions) > 1:
+        names = name_list([entry.name for entry in solutions])
+        sentence = _(
+            "--gradescope takes one solution, but found {files}. For a class, use --junit or --csv.", files=names
+        )
+        raise CommandError(sentence, USAGE)
+    return solutions[0]
+
+
+def _verdict_to_write(entry: Entry, verdict: FileVerdict | None) -> FileVerdict:
+    if entry.file is None or verdict is None:
+        return FileVerdict(entry.name, failure=Failure(entry.rule or NO_NODE, entry.remark))
+    return replace(verdict, exercise=verdict.exercise or declared_exercise(entry.file.source))
+
+
 def _judge_until_interrupted(
-    hand_ins: list[HandIn], assignment: Assignment, options: argparse.Namespace
+    hand_ins: list[HandIn],
+    assignment: Assignment,
+    options: argparse.Namespace,
+    on_progress: Callable[[list[FileVerdict]], None],
 ) -> tuple[list[FileVerdict], bool]:
     """Return the verdicts, and whether Ctrl-C left some files unjudged."""
     finished: dict[str, FileVerdict] = {}
@@ -108,7 +165,7 @@ def _judge_until_interrupted(
             say(f"… {len(finished)}/{len(hand_ins)} {verdict.name}")
 
     try:
-        return judge_class(hand_ins, assignment, options.jobs or default_jobs(), on_verdict), False
+        return judge_class(hand_ins, assignment, options.jobs or default_jobs(), on_verdict, on_progress), False
     except KeyboardInterrupt:
         if not finished:
             raise
@@ -137,10 +194,10 @@ def _exit_status(verdicts: list[FileVerdict]) -> int:
     return UNKNOWN if "no verdict" in results else DONE
 
 
-def _is_teachers(file: ClassFile, csv_path: Path | None, own: OwnExercise | None) -> bool:
-    """The table of an earlier run and the exercise file are nobody's hand-in."""
+def _is_teachers(file: ClassFile, outputs: list[Path], own: OwnExercise | None) -> bool:
+    """The command's own output and the exercise file are nobody's hand-in."""
     if file.content is Content.OTHER:
-        return csv_path is not None and file.name.absolute() == csv_path.absolute()
+        return file.name.absolute() in map(Path.absolute, outputs)
     return own is not None and file.name.absolute() == own.file.path.absolute()
 
 
@@ -161,6 +218,8 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
     result = NO_SOLUTION if verdict is None else verdict.result
     verdict = verdict or FileVerdict(entry.name)
     failure = verdict.failure
+    if failure and isinstance(failure.line, HelperLine):  # the `line` column refers to the row's file
+        failure = failure._replace(line=None, sentence=f"{failure.line}: {failure.sentence}")
     return {
         "file": verdict.name,
         "exercise": verdict.exercise,

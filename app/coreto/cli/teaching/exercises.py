@@ -9,29 +9,36 @@ from __future__ import annotations
 import argparse
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from coreto.cli.printing import CountingLine, columns, fits_screen, say, show_data, show_lines
-from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
+from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.teaching.own_exercise import OwnExercise, node_count_text, simulate_command
+from coreto.exercises.catalogue import DEFAULT_SEEDS as DEFAULT_SEEDS  # noqa: PLC0414 -- a released name
 from coreto.exercises.catalogue import EXERCISES, Exercise
-from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, notes, tell, tell_story
-from coreto.exercises.explaining.drawing import draw, draw_story
-from coreto.exercises.explaining.story import story_of
+from coreto.exercises.explaining.explanation import Explanation
 from coreto.exercises.shrinking import FailedRun
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+)
+from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.student_code.source_files import read_source
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
-from coreto.exercises.trace import Failure, FailureError
-from coreto.exercises.workers.worker_pool import WorkerPool, default_jobs
+from coreto.exercises.trace import FailureError
+from coreto.exercises.workers.class_verdicts import FileVerdict, unattended_limits
+from coreto.exercises.workers.limits import TOO_SLOW
+from coreto.exercises.workers.worker_pool import DEFAULT_LIMITS, WorkerPool, default_jobs
 from coreto.output.line_wrapping import wrap_text
 from coreto.page.teaching.progress import EXERCISE, FOLDER, ProgressFile
 from coreto.texts import _, language
-from coreto.texts.user_text import UnreadableError, excerpt, reason_of, with_home
+from coreto.texts.user_text import UnreadableError, reason_of, with_home
 
-DEFAULT_SEEDS = range(200)
-SOURCE_CHARACTERS_MAX = 200
-"""Maximum characters that are quoted from a line of the learner's file."""
+if TYPE_CHECKING:
+    from coreto.cli.teaching.autograding import ResultFiles
+
 SHORT_DIAGRAM_LINES = 15
 """A longer diagram pushes the failure's sentence off a small screen, so the sentence is repeated below it."""
 
@@ -98,36 +105,53 @@ def solved_exercises(data_folder: str | None) -> set[str]:
     return {name for name in EXERCISES if EXERCISE + name in solved}
 
 
-def run_exercise(options: argparse.Namespace, own: OwnExercise | None = None) -> int:
+def run_exercise(
+    options: argparse.Namespace, own: OwnExercise | None = None, result_files: ResultFiles | None = None
+) -> int:
     """Test the learner's file, level by level, until one fails."""
     path = Path(with_home(options.files[0]))
     if options.page is not None and options.page.suffix.lower() not in (".html", ".htm"):
         raise CommandError(_("--page needs a file name that ends in .html, such as failure.html."), USAGE)
     source = _read_source(path)
-    session = _Session(path, source, options, own)
+    session = _Session(path, source, options, own, result_files)
+    task = own.file if own else None
+    helpers = find_helpers(path, source, task.library if task else NO_HELPERS)
+    limits = unattended_limits(chosen_seeds(options)) if result_files else DEFAULT_LIMITS
     try:
-        with WorkerPool(path, source, options.jobs or default_jobs(), exercise_file=own.file if own else None) as pool:
+        with WorkerPool(path, source, options.jobs or default_jobs(), limits, task, helpers) as pool:
             session.test(pool)
     except FailureError as error:
-        if error.failure.rule == EXERCISE_MISTAKE:
-            raise CommandError(error.failure.sentence, USAGE) from None
-        session.failure = error.failure
+        session.explanation = Explanation(path, source, error.failure)
+    session.write_result_files()
+    explanation = session.explanation
+    if explanation and explanation.failure.rule == EXERCISE_MISTAKE:
+        raise CommandError(explanation.failure.sentence, USAGE)
     if options.json:
         show_data(session.as_data())
-    elif session.failure is None:
+    elif explanation is None:
         session.print_pass()
     else:
-        session.print_failure(session.failure)
+        session.print_failure(explanation)
     if options.page is not None:
         session.write_page(options.page)
-    return DONE if session.failure is None else FAILED
+    if explanation is None:
+        return DONE
+    return UNKNOWN if explanation.failure.rule == TOO_SLOW else FAILED
 
 
 class _Session:
     """One test of one file, and its result."""
 
-    def __init__(self, path: Path, source: str, options: argparse.Namespace, own: OwnExercise | None) -> None:
-        self.failure: Failure | None = None
+    def __init__(
+        self,
+        path: Path,
+        source: str,
+        options: argparse.Namespace,
+        own: OwnExercise | None,
+        result_files: ResultFiles | None,
+    ) -> None:
+        self.explanation: Explanation | None = None
+        self._result_files = result_files
         self._path = path
         self._source = source
         self._options = options
@@ -141,16 +165,12 @@ class _Session:
         """Whether all levels have passed with at least the default seeds."""
         self._failed_level: int | None = None
         self._failed_seed: int | None = None
-        self._steps: list[ToldStep] = []
-        """The steps of the failed run, for the diagram."""
-        self._story: list[ToldEvent] = []
-        """The few events that explain the failure, as sentences; empty for some kinds of failure."""
-        self._notes: list[str] = []
         self._warnings: list[str] = []
 
     def test(self, pool: WorkerPool) -> None:
         exercise = self._exercise = pool.exercise
         for level in chosen_levels(exercise, self._options.level):
+            self.write_result_files()
             heading = exercise.level_heading(level)
             failed_run = self._test_level(pool, level, heading)
             if self._is_debugging:
@@ -161,15 +181,9 @@ class _Session:
                 self._print_progress(
                     "✗ " + _("{level}: seed {seed} fails", level=heading, seed=failed_run.schedule.seed)
                 )
-                self.failure = failed_run.failure
+                self.explanation = Explanation(self._path, self._source, failed_run.failure, failed_run)
                 self._failed_level = level
                 self._failed_seed = failed_run.schedule.seed
-                if not failed_run.run.steps:
-                    return
-                story = story_of(failed_run.run, self._source)
-                self._story = tell_story(failed_run.run, story)
-                self._steps = tell(failed_run.run, failed_run.schedule.node_count, story)
-                self._notes = notes(failed_run.run)
                 return
             self._print_progress(f"✓ {heading}")
             self._passed_levels.append(level)
@@ -208,17 +222,18 @@ class _Session:
         if self._exercise.is_ours:
             _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))
 
-    def print_failure(self, failure: Failure) -> None:
+    def print_failure(self, explanation: Explanation) -> None:
         if self._exercise is not None:
             _print("")
-        verdict = [*self._place_of(failure), *_wrap(failure.sentence)]
-        commands = self._next_commands()
-        if not self._steps:
+        width = columns(sys.stdout)
+        verdict = explanation.verdict_lines(width)
+        commands = self._next_commands(explanation)
+        if not explanation.steps:
             _print(*verdict, *commands)
             return
-        diagram = list(draw(self._steps, columns(sys.stdout), self._story))
-        opening = [*verdict, "", *diagram, "", *(line for sentence in self._notes for line in _wrap(sentence))]
-        story = ["", *draw_story(self._story, columns(sys.stdout))] if self._story else []
+        diagram = explanation.diagram_lines(width)
+        opening = [*verdict, "", *diagram, "", *explanation.note_lines(width)]
+        story = ["", *explanation.story_lines(width)] if explanation.story else []
         is_long = len(diagram) > SHORT_DIAGRAM_LINES
         ending = [*story, "", *commands] if story or is_long else commands
         if not fits_screen([*(verdict if is_long else opening), *ending]):
@@ -228,26 +243,28 @@ class _Session:
         else:
             _print(*opening, *ending)
 
-    def _next_commands(self) -> list[str]:
+    def _next_commands(self, explanation: Explanation) -> list[str]:
         lines = []
         if self._failed_seed is not None and not self._is_debugging:
             lines += [_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command()]
-        if self._steps and self._options.page is None:
+        if explanation.steps and self._options.page is None:
             page_command = self._repeat_command("--page", "failure.html")
             lines += [_("To see every variable after each of these steps:"), "  " + page_command]
         return lines
 
     def as_data(self) -> dict[str, object]:
         failure_data = None
-        if self.failure is not None:
+        if explanation := self.explanation:
+            location = explanation.location
             failure_data = {
-                "rule": self.failure.rule,
-                "sentence": self.failure.sentence,
-                "line": self.failure.line,
+                "rule": explanation.failure.rule,
+                "sentence": explanation.failure.sentence,
+                "file": str(location.path if location else self._path),
+                "line": location.number if location else None,
                 "level": self._failed_level,
                 "seed": self._failed_seed,
                 "repeat": None if self._failed_seed is None else self._repeat_command(),
-                "steps": msgspec.to_builtins(self._steps),
+                "steps": msgspec.to_builtins(explanation.steps),
             }
         return {
             "file": str(self._path),
@@ -259,21 +276,34 @@ class _Session:
             "warnings": self._warnings,
         }
 
+    def write_result_files(self) -> None:
+        if self._result_files is None:
+            return
+        name = self._exercise.name if self._exercise else declared_exercise(self._source)
+        verdict = FileVerdict(str(self._path), name, passed_levels=self._passed_levels, failed_level=self._failed_level)
+        if self.explanation is not None:
+            verdict.failure, verdict.explanation = self.explanation.failure, self.explanation.text()
+        if self._failed_seed is not None:
+            advice = _("To repeat it, with your print() and breakpoint():")
+            verdict.explanation += f"\n\n{advice}\n  {self._repeat_command()}"
+        self._result_files.write([verdict])
+
     def write_page(self, page_path: Path) -> None:
         from coreto.page.teaching.counterexample_page import counterexample_page
 
-        if self.failure is None or not self._steps:
+        explanation = self.explanation
+        if explanation is None or not explanation.steps:
             say(_("There is no failed run to draw, so {file} was not written.", file=page_path))
             return
         assert self._exercise is not None
         assert self._failed_level is not None
         page = counterexample_page(
             title=f"{self._path.name} · {self._exercise.level_heading(self._failed_level)}",
-            sentence=self.failure.sentence,
-            source_location=self._place_of(self.failure),
+            sentence=explanation.failure.sentence,
+            source_location=explanation.place(),
             command=self._repeat_command(),
-            steps=self._steps,
-            notes=self._notes,
+            steps=explanation.steps,
+            notes=[*explanation.hints, *explanation.notes],
         )
         try:
             page_path.write_text(page, "utf-8", errors="replace")
@@ -298,14 +328,6 @@ class _Session:
     def _print_progress(self, line: str) -> None:
         if not self._options.json:
             _print(line)
-
-    def _place_of(self, failure: Failure) -> list[str]:
-        """Return the learner's file and line in the form that editors turn into a link, and the text of that line."""
-        if failure.line is None:
-            return [] if self._steps else [f"{self._path}:"]
-        lines = self._source.split("\n")
-        code = lines[failure.line - 1].strip() if 1 <= failure.line <= len(lines) else ""
-        return [f"{self._path}:{failure.line}: {excerpt(code, SOURCE_CHARACTERS_MAX)}"]
 
     def _repeat_command(self, *flags: str) -> str:
         return self._command("--level", str(self._failed_level), "--seeds", str(self._failed_seed), *flags)
@@ -337,13 +359,10 @@ def chosen_seeds(options: argparse.Namespace) -> range:
 
 
 def chosen_levels(exercise: Exercise, level: int | None) -> range:
-    level_count = len(exercise.levels)
-    if level is None:
-        return range(1, level_count + 1)
-    if not 1 <= level <= level_count:
-        sentence = _("The exercise {name} has the levels 1 to {count}.", name=exercise.name, count=level_count)
-        raise CommandError(sentence, USAGE)
-    return range(level, level + 1)
+    try:
+        return exercise.level_numbers(level)
+    except ValueError as error:
+        raise CommandError(str(error), USAGE) from None
 
 
 def _progress_file(data_folder: str | None) -> ProgressFile:

@@ -14,6 +14,9 @@ from typing import NamedTuple
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.exercises.catalogue import EXERCISES, Exercise, Level, name_in, unknown_exercise_sentence
+from coreto.exercises.source_map import (
+    HelperLine,
+)
 from coreto.exercises.student_code.source_files import read_source
 from coreto.exercises.tasks.exercise_file import ExerciseFile
 from coreto.exercises.trace import FailureError
@@ -137,13 +140,19 @@ def open_exercise(file: ExerciseFile) -> OwnExercise:
     if not file.seems_exercise:
         sentence = _("{file} defines no exercise. To write one, see `coreto guide own-exercise`.", file=file.path)
         raise CommandError(sentence, USAGE)
+    file = file.with_library()
+    # The node imports the library, which must follow the rules for solutions.
+    source = _IDLE_NODE + "".join(f"import {name}\n" for name in file.library)
     try:
-        with WorkerPool(Path("<idle node>"), _IDLE_NODE, exercise_file=file) as pool:
+        with WorkerPool(Path("<idle node>"), source, exercise_file=file, helpers=file.library) as pool:
             if pool.passes_first_seeds():
                 say(_("Warning: a node that does nothing passes {file}. Demand more in check_end.", file=file.path))
             return OwnExercise(file, pool.exercise)
     except FailureError as error:
-        raise CommandError(error.failure.sentence, USAGE) from None
+        failure = error.failure
+        if isinstance(failure.line, HelperLine):
+            failure = file.mistake(failure.sentence, failure.line)
+        raise CommandError(failure.sentence, USAGE) from None
 
 
 def _as_argument(path: Path | str) -> str:

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from coreto.cli.commands import SERVERS
 from coreto.cli.printing import CountingLine, fail, say, show_lines
@@ -28,6 +28,9 @@ from coreto.texts import N_, _, plural
 from coreto.texts.user_text import UnreadableError, with_home
 from coreto.wire.codec import MALFORMED
 
+if TYPE_CHECKING:
+    from coreto.cli.teaching.autograding import ResultFiles
+
 DEFAULT_SEEDS = (0, 99)
 
 
@@ -39,6 +42,9 @@ def run_simulate(options: argparse.Namespace) -> int:
         return fail(sentence, USAGE, as_json=options.json)
     if options.level is not None or options.page is not None:
         sentence = _("--level and --page are for an exercise. Name its file: coreto simulate FILE")
+        return fail(sentence, USAGE, as_json=options.json)
+    if _wants_result_files(options):
+        sentence = _("--junit and --gradescope are for an exercise. Name its file: coreto simulate FILE")
         return fail(sentence, USAGE, as_json=options.json)
     first, last = options.seeds or DEFAULT_SEEDS
     if options.journal is not None and options.replay is None and first != last:
@@ -56,7 +62,21 @@ def run_simulate(options: argparse.Namespace) -> int:
     return status
 
 
+def _wants_result_files(options: argparse.Namespace) -> bool:
+    return options.levels_junit is not None or options.levels_gradescope is not None
+
+
 def _run_exercise(options: argparse.Namespace) -> int:
+    if not _wants_result_files(options):
+        return _judge(options, None)
+    from coreto.cli.teaching.autograding import ResultFiles
+
+    result_files = ResultFiles(options)
+    with result_files.recording_errors():
+        return _judge(options, result_files)
+
+
+def _judge(options: argparse.Namespace, result_files: ResultFiles | None) -> int:
     from coreto.cli.teaching.exercises import run_exercise
     from coreto.cli.teaching.own_exercise import own_exercise_of
 
@@ -69,13 +89,15 @@ def _run_exercise(options: argparse.Namespace) -> int:
     for flag in filter(is_given.get, is_given):
         say(_("{flag} has no effect on an exercise.", flag=flag))
     own = own_exercise_of(options.due_exercise)
+    if result_files and own:
+        result_files.due = own.exercise
     # A single solution needs --exercise only for a teacher's file. With one of our names, the flag asks for the table.
     names_our_exercise = options.due_exercise is not None and own is None
     if not names_our_exercise and not _is_class(options):
-        return run_exercise(options, own)
+        return run_exercise(options, own, result_files)
     from coreto.cli.teaching.class_table import run_class
 
-    return run_class(options, own)
+    return run_class(options, own, result_files)
 
 
 def _is_class(options: argparse.Namespace) -> bool:

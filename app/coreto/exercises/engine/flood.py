@@ -2,7 +2,7 @@
 
 Traffic is measured in *actions*: the nodes' calls of `send`, `set_timer`, `store` and `report`. They are counted for
 each *tick*, a quarter of a virtual second. A flood is either too many actions in one tick, or heavy (*busy*) traffic
-that keeps growing after the faults are over.
+that keeps growing without a new fault or request.
 
 A correct program can multiply duplicates for a while: a Raft that answers each reply with the next entry quadruples its
 messages in every round trip, until the follower has caught up. So the simulation stops duplicating messages once the
@@ -12,8 +12,11 @@ traffic is busy. If it still grows after that, the program is the cause.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from itertools import pairwise
+from typing import NoReturn
 
+from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import FLOOD, Failure, FailureError, Misuse, SetTimer, Step, StepKind
 from coreto.texts import _
 
@@ -25,25 +28,43 @@ ACTIONS_PER_TICK_MAX = 20_000
 """Only messages or timers that multiply reach this, or a timer of almost 0 s that keeps setting itself."""
 ACTIONS_PER_NODE_MAX = 4000
 """Raises that limit for more than five nodes."""
+ACTIONS_PER_LINK_AND_REQUEST, WORKLOAD_ACTIONS_MAX = 4, 500_000
+"""Raises it for a long workload: each node may relay every request to every other, with an acknowledgement and a
+timer, and all at once when a partition heals. The cap stops a real flood before it fills the memory."""
 GROWING_SECONDS_MAX = 5
 GROWTH_MIN = 1.02
 """Without faults, busy traffic that grows by this factor in each of `GROWING_SECONDS_MAX` seconds is a flood."""
+LARGE_GROWING_SECONDS_MAX = 12
+"""In a large cluster, news may rightly keep spreading until the 10 s deadline."""
 EXAMINED_STEPS = 1000
 """`with_evidence` examines this many of a flood's last steps."""
 _TICKS_PER_SECOND = round(1 / TICK_SECONDS)
 
 
+def _raise_misuse(rule: str, sentence: str) -> NoReturn:
+    raise Misuse(rule, sentence)
+
+
 class FloodGuard:
     """Counts the actions of all nodes. With `expects_flood`, growth is a flood even before the traffic is busy."""
 
-    def __init__(self, *, expects_flood: bool = False, node_count: int = 0) -> None:
+    def __init__(
+        self,
+        *,
+        expects_flood: bool = False,
+        node_count: int = 0,
+        refuse: Callable[[str, str], NoReturn] = _raise_misuse,
+    ) -> None:
+        self._refuse = refuse
         self._actions_max = max(ACTIONS_PER_TICK_MAX, ACTIONS_PER_NODE_MAX * node_count)
         self._expects_flood = expects_flood
+        self._node_count = node_count
+        self._growing_seconds = GROWING_SECONDS_MAX if node_count <= SMALL_CLUSTER_MAX else LARGE_GROWING_SECONDS_MAX
         self.was_busy = False
         self._action_count = 0
         """Actions since the last tick."""
         self._calm_counts: list[int] = []
-        """The number of actions in each tick since the faults ended."""
+        """The number of actions in each tick since the last fault or request."""
         self._counts_by_line: Counter[int] = Counter()
         """For each line of the learner's file: the further steps that it has caused since the traffic became busy."""
 
@@ -67,11 +88,17 @@ class FloodGuard:
                 count=self._actions_max,
                 seconds=TICK_SECONDS,
             )
-            raise Misuse(FLOOD, sentence)
+            self._refuse(FLOOD, sentence)
+
+    def allow_for(self, request_count: int) -> None:
+        needed = ACTIONS_PER_LINK_AND_REQUEST * self._node_count**2 * request_count
+        self._actions_max = max(self._actions_max, min(needed, WORKLOAD_ACTIONS_MAX))
 
     def tick(self, *, is_calm: bool) -> None:
         if is_calm:
             self._calm_counts.append(self._action_count)
+        else:
+            self._calm_counts.clear()
         self._action_count = 0
 
     def is_growing(self) -> bool:
@@ -79,19 +106,20 @@ class FloodGuard:
         if not self.was_busy and not self._expects_flood:
             return False
         # Sum the ticks of each of the last whole seconds. A stop is the index at which one such second ends.
-        stops = range(len(self._calm_counts), _TICKS_PER_SECOND - 1, -_TICKS_PER_SECOND)[: GROWING_SECONDS_MAX + 1]
+        stops = range(len(self._calm_counts), _TICKS_PER_SECOND - 1, -_TICKS_PER_SECOND)[: self._growing_seconds + 1]
         counts = [sum(self._calm_counts[stop - _TICKS_PER_SECOND : stop]) for stop in stops]  # the newest first
         has_grown = [later > earlier * GROWTH_MIN for later, earlier in pairwise(counts)]
-        if len(has_grown) == GROWING_SECONDS_MAX and all(has_grown):
+        if len(has_grown) == self._growing_seconds and all(has_grown):
             sentence = _(
                 "This is a flood: in {seconds} s without a new fault, the nodes' actions have grown from {first} to "
                 "{last} a second. Does something repeat that should end?",
-                seconds=GROWING_SECONDS_MAX,
+                seconds=self._growing_seconds,
                 first=counts[-1],
                 last=counts[0],
             )
             raise FailureError(Failure(FLOOD, sentence))
-        return any(has_grown[:1])
+        # Without two whole seconds to compare, assume growth, or a flood could hide behind the last request.
+        return all(has_grown[:1])
 
     def _busiest_line(self) -> int:
         return self._counts_by_line.most_common(1)[0][0]
@@ -119,6 +147,7 @@ def _origin_of(step: Step) -> int | None:
     if step.cause is None:
         return None
     if step.kind is StepKind.MESSAGE:
-        return int(step.subject.line)
+        line: int = step.subject.line
+        return line
     timers = (action for action in reversed(step.cause.actions) if isinstance(action, SetTimer))
     return next((timer.line for timer in timers if timer.name == step.subject), None)

@@ -86,13 +86,13 @@ class Network:
         """Deliver the held messages, each `delay` seconds after its normal time."""
         fault_step.subject = replace(fault_step.subject, delay=delay)
         for cause, send, arrival_time in self._held_messages.pop(fault_step):
-            self._scheduler.at(arrival_time + delay, partial(self._deliver, cause, send))
+            self._scheduler.at(arrival_time + delay, partial(self.deliver, cause, send))
 
     def copy(self, step: Step, send: Send, delay: float) -> None:
         """Deliver a message that was sent earlier once more, `delay` seconds after its normal time."""
         send.is_duplicated = True
         arrival_time = step.time + self._latencies[step.node, send.receiver]
-        self._scheduler.at(arrival_time + delay, partial(self._deliver, step, send))
+        self._scheduler.at(arrival_time + delay, partial(self.deliver, step, send))
 
     def forget_past_faults(self) -> None:
         for steps in (self._partitions, self._link_faults):
@@ -106,7 +106,7 @@ class Network:
         """
         self.sent.append((step, send))
         if not self._link_faults and not self._partitions:
-            self._scheduler.after(self._latencies[step.node, send.receiver], partial(self._deliver, step, send))
+            self._scheduler.after(self._latencies[step.node, send.receiver], partial(self.deliver, step, send))
             return
         delaying_step = copying_step = None
         send.is_lost = bool(self._partitions) and self._is_cut(step.node, send.receiver)
@@ -130,13 +130,13 @@ class Network:
     def _carry(self, step: Step, send: Send, fault_step: Step | None) -> None:
         latency = self._latencies[step.node, send.receiver]
         if fault_step is None:
-            self._scheduler.after(latency, partial(self._deliver, step, send))
+            self._scheduler.after(latency, partial(self.deliver, step, send))
         elif fault_step in self._held_messages:
             self._held_messages[fault_step].append(_HeldMessage(step, send, step.time + latency))
         else:
-            self._scheduler.after(latency + fault_step.subject.delay, partial(self._deliver, step, send))
+            self._scheduler.after(latency + fault_step.subject.delay, partial(self.deliver, step, send))
 
-    def _deliver(self, cause: Step, send: Send) -> None:
+    def deliver(self, cause: Step, send: Send) -> None:
         # A partition also loses the messages that were already on their way when it began.
         if self._partitions and self._is_cut(cause.node, send.receiver):
             send.is_cut_off = True

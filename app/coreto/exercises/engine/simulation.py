@@ -12,12 +12,13 @@ from __future__ import annotations
 
 import gc
 import math
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 from coreto.exercises.engine.adversary import Adversary
 from coreto.exercises.engine.flood import TICK_SECONDS, FloodGuard, with_evidence
 from coreto.exercises.engine.goal import GoalWatch
+from coreto.exercises.engine.idling import IdleDetector, PausableScheduler
 from coreto.exercises.engine.network import Network
 from coreto.exercises.engine.shuffler import Shuffler
 from coreto.exercises.judges.judge import Judge
@@ -28,6 +29,7 @@ from coreto.exercises.trace import (
     FLOOD,
     CancelTimer,
     FailureError,
+    Misuse,
     NodeState,
     Report,
     Run,
@@ -54,9 +56,14 @@ def collect_garbage_less_often() -> None:
     gc.set_threshold(20_000)
 
 
-def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False) -> Run:
-    """Run the judge's schedule. An inspected run also records the node's variables after each step."""
-    simulation = _Simulation(solution, judge, is_inspected)
+def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False, is_audited: bool = False) -> Run:
+    """Run the judge's schedule.
+
+    An audited run checks for shared state after every step, because a later step may undo a change. An inspected run
+    also records the node's variables, which is much slower.
+    """
+    simulation = _Simulation(solution, judge, is_inspected, is_audited or is_inspected)
+    solution.monitor.steps = simulation.steps
     failure = None
     try:
         simulation.run()
@@ -66,26 +73,34 @@ def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False) ->
             failure = with_evidence(failure, simulation.steps, solution.handler_lines())
     solution.check_nothing_is_shared()
     shuffled_faults = tuple(simulation.shuffler.faults) if simulation.shuffler else ()
-    return Run(simulation.steps, failure, simulation.scheduler.now, shuffled_faults)
+    return Run(simulation.steps, failure, simulation.scheduler.now, shuffled_faults, simulation.skipped_steps)
 
 
 class _Simulation:
     """Connects the nodes' computers, the network, the clients, the adversary and the judge."""
 
-    def __init__(self, solution: Solution, judge: Judge, is_inspected: bool) -> None:
+    def __init__(self, solution: Solution, judge: Judge, is_inspected: bool, is_audited: bool) -> None:
         self.solution = solution
         self.schedule: Schedule = judge.schedule
-        self.scheduler = Scheduler(self.schedule.seed)
+        self._pausable = PausableScheduler(self.schedule.seed)
+        self.scheduler: Scheduler = self._pausable
         self.scheduler.now = 0.0
         self.steps: list[Step] = []
         self.judge = judge
         self.network = Network(self.schedule, self.scheduler, self._deliver)
-        self.flood_guard = FloodGuard(expects_flood=self.schedule.expects_flood, node_count=self.schedule.node_count)
+        self.flood_guard = FloodGuard(
+            expects_flood=self.schedule.expects_flood,
+            node_count=self.schedule.node_count,
+            refuse=solution.monitor.refuse,
+        )
         self.longest_timer = 0.0
         """The longest timer that any node has set so far, in seconds."""
         self.adversary = Adversary(self) if self.schedule.strikes else None
         self.shuffler = Shuffler(self.schedule, self._inject) if self.schedule.shuffle else None
+        self.skipped_steps = 0.0
+        self.may_skip_idling = self.schedule.skips_idling
         self._is_inspected = is_inspected
+        self._is_audited = is_audited
         self._hosts = {node: _Host(self, node) for node in self.schedule.nodes}
 
     def run(self) -> None:
@@ -104,11 +119,16 @@ class _Simulation:
 
     def _run_until_goal(self) -> None:
         goal_watch = GoalWatch(self.judge)
+        idle_detector = IdleDetector(lambda: [host.fingerprint() for host in self._hosts.values()])
         while True:
-            self._tick()
+            if self.may_skip_idling and self.scheduler.now >= self.judge.faults_end and not self.flood_guard.was_busy:
+                self._tick_unless_idle(idle_detector)
+            else:
+                self._tick()
             self.judge.on_tick()
-            # A flood is traffic that gets out of hand. A tick is calm if it began after the last fault had ended.
-            self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= self.judge.faults_end)
+            # Faults and requests rightly cause more traffic, so only the ticks after them can show a flood.
+            last_input = max(self.judge.faults_end, self.judge.last_request_time)
+            self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= last_input)
             is_growing = self.flood_guard.is_growing()
             # While the traffic grows, go on even if the goal holds: it may turn out to be a flood.
             if goal_watch.has_held(self.scheduler.now, self.longest_timer) and not is_growing:
@@ -117,8 +137,9 @@ class _Simulation:
     def record(self, step: Step) -> None:
         self.steps.append(step)
         # Node 0 stands for the network, which has no state to record.
-        if self._is_inspected and step.node:
-            step.state = self._hosts[step.node].state()
+        if self._is_audited and step.node:
+            if self._is_inspected:
+                step.state = self._hosts[step.node].state()
             self.solution.check_nothing_is_shared()
 
     # What the adversary can do
@@ -165,6 +186,18 @@ class _Simulation:
     def _begin(self, fault_step: Step) -> None:
         if self.network.add(fault_step):
             self.record(fault_step)
+
+    def _tick_unless_idle(self, detector: IdleDetector) -> None:
+        is_skipped = False
+        if detector.is_idle(self.longest_timer):
+            node_actions = {self.network.deliver, *(host.fire for host in self._hosts.values())}
+            is_skipped = self._pausable.postpone(node_actions, TICK_SECONDS)
+        step_count = len(self.steps)
+        self._tick()
+        if is_skipped and len(self.steps) == step_count:
+            self.skipped_steps += detector.steps_per_tick
+        else:
+            detector.observe_tick(self.steps[step_count:])
 
     def _tick(self) -> None:
         self.scheduler.run_until(self.scheduler.now + TICK_SECONDS)
@@ -237,6 +270,7 @@ class _Host:
     def receive_request(self, request: dict[str, Any]) -> None:
         if self._driver.is_up:
             self._handle(Step(self._scheduler.now, StepKind.REQUEST, self._id, request))
+            self._flood_guard.allow_for(self.workload_size())
 
     def plan_crash(self, crash: Crash) -> None:
         if not self._driver.is_up:
@@ -273,8 +307,16 @@ class _Host:
         del self._step.actions[action_count:]
 
     def state(self) -> NodeState:
-        disk = {name: describe(unpack(packed)) for name, packed in self._disk.items()}
+        disk = {name: _describe_stored(packed) for name, packed in self._disk.items()}
         return NodeState(self._driver.is_up, self._driver.variables(), disk, sorted(self._timers))
+
+    def fingerprint(self) -> object:
+        """Return the node's whole state for `IdleDetector`, or None if it is unknown."""
+        memory = self._driver.memory_image()
+        return memory and (memory, dict(self._disk), set(self._timers))
+
+    def workload_size(self) -> int:
+        return self._simulation.judge.workload_size
 
     # The actions of `Node`
 
@@ -308,17 +350,22 @@ class _Host:
         return self._disk.get(name)
 
     def now(self) -> float:
+        self._simulation.may_skip_idling = False
         return self._clock_at_start + self._scheduler.now
 
     def report(self, report: Report) -> None:
-        self._simulation.judge.check_form(report.result)
+        try:
+            self._simulation.judge.check_form(report.result)
+        except Misuse as misuse:
+            self._driver.monitor.note_refusal(misuse)
+            raise
         self._flood_guard.count(report.line, causes_step=False)
         self._step.actions.append(report)
         self._has_sent_or_reported = True
 
     # Steps
 
-    def _fire(self, cause: Step, timer: SetTimer) -> None:
+    def fire(self, cause: Step, timer: SetTimer) -> None:
         if self._timers.get(timer.name) is timer:  # else it was cancelled, replaced, or lost in a crash
             del self._timers[timer.name]
             self._handle(Step(self._scheduler.now, _TIMER, self._id, timer.name, cause))
@@ -362,13 +409,18 @@ class _Host:
             if type(action) is Send:
                 simulation.network.transmit(step, action)
             elif type(action) is SetTimer:
-                self._scheduler.after(action.seconds, partial(self._fire, step, action))
+                self._scheduler.after(action.seconds, partial(self.fire, step, action))
                 if action.seconds > simulation.longest_timer:
                     simulation.longest_timer = action.seconds
             elif type(action) is Report and action.result != self._last_result:
                 self._last_result = action.result
                 has_new_report = True
         return has_new_report
+
+
+@lru_cache(maxsize=128)
+def _describe_stored(packed: bytes) -> str:
+    return describe(unpack(packed))
 
 
 def _is_triggered(crash: Crash, step: Step, has_new_report: bool) -> bool:

@@ -100,10 +100,10 @@ def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, 
     kept = set()
     seen: set[Hashable] = set()
     for first, *others in rounds.values():
-        paths = {(step.kind, frozenset(step.lines)) for step in (first, *others)}
+        paths = {(step.kind, frozenset([*step.lines, *step.helper_lines])) for step in (first, *others)}
         if first.kind in (kind.value for kind in FAULT_KINDS):
             seen.clear()
-        if not first.lines or not paths <= seen:  # without lines, the run was not traced
+        if not (first.lines or first.helper_lines) or not paths <= seen:  # without lines, the run was not traced
             kept |= {step.number for step in (first, *others)}
         seen |= paths
     return [step for step in steps if step.number in kept]

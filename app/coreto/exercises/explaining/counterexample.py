@@ -27,10 +27,14 @@ from coreto.exercises.explaining.causes import (
     relevant_steps,
     steps_of_stuck_nodes,
 )
+from coreto.exercises.explaining.differences import SMALL_CHARACTERS_MAX, edits, outline
 from coreto.exercises.explaining.repetition import Loop
 from coreto.exercises.explaining.story import Event
-from coreto.exercises.judges.judge import call_text
+from coreto.exercises.judges.judge import GOAL_SECONDS, call_text
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition
+from coreto.exercises.source_map import (
+    HelperLine,
+)
 from coreto.exercises.student_code.node_driver import unpack
 from coreto.exercises.trace import (
     FAULT_KINDS,
@@ -55,6 +59,7 @@ __all__ = [
     "ToldNode",
     "ToldStep",
     "has_untold_steps",
+    "long_timer_hints",
     "notes",
     "relevant_steps",
     "tell",
@@ -63,6 +68,9 @@ __all__ = [
 ]
 
 VALUE_CHARACTERS_MAX = 300
+OUTLINE_CHARACTERS = 160
+"""In a longer message or stored value, lists show only their last item."""
+LONG_TIMERS_MAX = 2
 ACTIONS_MAX = 20
 """Maximum reports, and maximum other actions, that are listed for one step. Further ones are counted."""
 TIMERS_MAX = 8
@@ -105,9 +113,13 @@ class ToldStep(msgspec.Struct, frozen=True):
     repetitions: int = 0
     """In the round of a loop: how often this node passes these lines until the run ends. Otherwise 0."""
     lines: list[int] = []
-    """The lines of her file that the handler passed, each once and in order; empty if the run was not traced."""
+    """The lines of the main file that the handler passed, each once and in order; empty if the run was not traced."""
     path: str = ""
     """`lines` and `repetitions` as a sentence. Only the steps of a round, and `_steps_with_path`, have it."""
+    helper_lines: list[str] = []
+    """Like `lines`, for the other files: `util.py:12`."""
+    edits: str = ""
+    """`changes` as statements, which show only the changed part of a large value."""
 
 
 class ToldEvent(NamedTuple):
@@ -176,12 +188,31 @@ def timer_sentences(run: Run) -> Iterator[str]:
         actions = [action for step in node_steps for action in step.actions]
         seconds_by_name = {action.name: action.seconds for action in actions if isinstance(action, SetTimer)}
         for name in last_step.state.timers[:TIMERS_MAX]:
-            yield _(
-                "At the end, node {node} still waits for its timer {name}, which was set to {seconds} s.",
-                node=last_step.node,
-                name=_short(name),
-                seconds=describe(seconds_by_name[name]),
-            )
+            yield _waiting_sentence(last_step.node, name, seconds_by_name[name])
+
+
+def long_timer_hints(run: Run) -> list[str]:
+    """Name running timers that are longer than the deadline, if the run has lasted long enough for that to matter."""
+    assert run.failure is not None
+    if not run.failure.is_from_judge or run.end_time < GOAL_SECONDS:
+        return []
+    running = {step.node: step.state.timers for step in run.steps if step.state}
+    timers = {(s.node, action.name): action for s in run.steps for action in s.actions if isinstance(action, SetTimer)}
+    hints: dict[int, str] = {}
+    for (node, name), timer in timers.items():
+        if timer.seconds >= GOAL_SECONDS and name in running[node]:
+            advice = _("Is the delay in line {line} too long? It is in seconds, not milliseconds.", line=timer.line)
+            hints.setdefault(timer.line, f"{_waiting_sentence(node, name, timer.seconds)} {advice}")
+    return list(hints.values())[:LONG_TIMERS_MAX]
+
+
+def _waiting_sentence(node: int, name: str, seconds: float) -> str:
+    return _(
+        "At the end, node {node} still waits for its timer {name}, which was set to {seconds} s.",
+        node=node,
+        name=_short(name),
+        seconds=describe(seconds),
+    )
 
 
 def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
@@ -204,16 +235,15 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     told_steps = []
     for step in run.steps:
         # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
-        changes = {}
+        before = states.get(step.node, _STARTING)
         if step.state is not None:
-            before = states[step.node].variables
-            changes = {name: _short(text) for name, text in step.state.variables.items() if before.get(name) != text}
             states[step.node] = step.state
         if step not in numbers:
             continue
         is_in_middle = STEPS_MAX // 2 < numbers[step] <= len(numbers) - STEPS_MAX // 2
         if is_in_middle and step not in essential and step.kind not in FAULT_KINDS:
             continue
+        variables = step.state.variables if step.state else {}
         told_step = ToldStep(
             number=numbers[step],
             time=round(step.time, 3),
@@ -222,15 +252,17 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
             sentence=_sentence(step, node_count) + (f" ({remarks[step]})" if step in remarks else ""),
             sender=step.cause.node if step.cause and step.kind is StepKind.MESSAGE else None,
             cause=numbers.get(step.cause) if step.cause else None,
-            changes=changes,
-            actions=list(_action_sentences(step)),
+            changes={name: _short(text) for name, text in variables.items() if before.variables.get(name) != text},
+            edits=_edits(before.variables, variables),
+            actions=list(_action_sentences(step, dict(before.disk))),
             lost_receivers=sorted(
                 {send.receiver for send in step.actions if isinstance(send, Send) and send.never_arrives}
             ),
             is_evidence=step in marked,
             nodes=[_told_node(state) for state in states.values()],
             repetitions=counts.get(step, 0),
-            lines=list(step.lines),
+            lines=[line for line in step.lines if not isinstance(line, HelperLine)],
+            helper_lines=[str(line) for line in step.lines if isinstance(line, HelperLine)],
             path=_path_sentence(step, counts.get(step, 0)) if step in steps_with_path else "",
         )
         told_steps.append(told_step)
@@ -322,10 +354,8 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
             sentence = _("Node {node} after the round: {values}.", node=node, values=_assignments(state.variables))
         else:
             sentence = _("Node {node} at the end: {values}.", node=node, values=_assignments(state.variables))
-        changes = {
-            name: text for name, text in last_states[node].variables.items() if state.variables.get(name) != text
-        }
-        yield sentence + (" " + _("Different at the end: {values}.", values=_assignments(changes)) if changes else "")
+        changes = _edits(state.variables, last_states[node].variables)
+        yield sentence + (" " + _("Different at the end: {values}.", values=changes) if changes else "")
 
 
 def _repetition_sentences(run: Run) -> Iterator[str]:
@@ -371,7 +401,7 @@ def _sentence(step: Step, node_count: int) -> str:
             return _("node {node} restarts, with only what it had stored", node=node)
         case StepKind.MESSAGE:
             assert step.cause is not None
-            message = _short(describe(unpack(subject.packed)))
+            message = _outline(describe(unpack(subject.packed)))
             return _(
                 "node {node} receives {message} from node {sender}", node=node, message=message, sender=step.cause.node
             )
@@ -411,8 +441,8 @@ def _link_sentence(fault: LinkFault) -> str:
     return _("for {seconds} s, {messages} arrive twice, the copy {delay} s later", **fields)
 
 
-def _action_sentences(step: Step) -> Iterator[str]:
-    """Describe the actions in their order, and count those for which there is no room."""
+def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
+    """Describe the actions in their order, and count those for which there is no room. Stores update `disk`."""
     # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
     room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
     skipped_count = 0
@@ -422,7 +452,7 @@ def _action_sentences(step: Step) -> Iterator[str]:
         if room[is_report] < 0:
             skipped_count += len(actions)
         else:
-            yield _action_sentence(actions)
+            yield _action_sentence(actions, disk)
     if skipped_count:
         yield _("further actions, not listed: {count}", count=skipped_count)
 
@@ -433,11 +463,11 @@ def _action_groups(actions: list[Action]) -> Iterator[list[Action]]:
         yield list(group)
 
 
-def _action_sentence(actions: list[Action]) -> str:
+def _action_sentence(actions: list[Action], disk: dict[str, str]) -> str:
     match action := actions[0]:
         case Send():
             receivers = _short(", ".join(_receiver_text(send) for send in actions if isinstance(send, Send)))
-            message = _short(describe(unpack(action.packed)))
+            message = _outline(describe(unpack(action.packed)))
             return _("sends {message} to {receivers}", message=message, receivers=receivers)
         case SetTimer():
             return _("sets the timer {name} to {seconds} s", name=_short(action.name), seconds=describe(action.seconds))
@@ -447,7 +477,9 @@ def _action_sentence(actions: list[Action]) -> str:
             return _("cancels the timer {name}, which was not running", name=_short(action.name))
         case Store():
             values = {name: describe(unpack(packed)) for name, packed in action.packed_values.items()}
-            return _("stores {values}", values=_assignments(values))
+            texts = [_stored_text(name, disk.get(name), text) for name, text in values.items()]
+            disk.update(values)
+            return _("stores {values}", values=", ".join(texts))
         case Report():
             arguments = {name: _short(describe(value)) for name, value in action.result.items()}
             return _("line {line}: {reason}", line=action.line, reason=call_text("report", arguments))
@@ -463,8 +495,28 @@ def _receiver_text(send: Send) -> str:
     return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
 
 
+def _stored_text(name: str, old: str | None, new: str) -> str:
+    if old is None or len(new) <= SMALL_CHARACTERS_MAX:
+        return _assignments({name: new})
+    return _edits({name: old}, {name: new}) or f"{name} = …"
+
+
+def _edits(before: dict[str, str], after: dict[str, str]) -> str:
+    texts = []
+    for name, text in after.items():
+        if name not in before:
+            texts.append(_assignments({name: text}))
+        elif statements := edits(name, before[name], text):
+            texts.append(_short(", ".join(statements)))
+    return ", ".join(texts)
+
+
 def _assignments(values: dict[str, str]) -> str:
-    return ", ".join(f"{name} = {_short(text)}" for name, text in values.items())
+    return ", ".join(f"{name} = {_outline(text)}" for name, text in values.items())
+
+
+def _outline(text: str) -> str:
+    return _short(outline(text, OUTLINE_CHARACTERS))
 
 
 def _short(text: str) -> str:

@@ -84,8 +84,7 @@ def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
     if step.cause is not None:
         sentence += " " + _("(from step {number})", number=step.cause)
     texts = list(wrap_text(sentence, text_width, "    "))
-    changes = ", ".join(f"{name} = {value}" for name, value in step.changes.items())
-    for detail in filter(None, (changes, *step.actions, step.path)):
+    for detail in filter(None, (step.edits, *step.actions, step.path)):
         texts += wrap_text("  " + detail, text_width, "    ")
     mark = "!" if step.is_evidence else " "
     yield f"{mark}{step.number:>3} {step.time:6.3f}  {event_lanes}{texts[0]}"

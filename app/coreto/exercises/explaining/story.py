@@ -26,6 +26,9 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.exercises.explaining.disk_copies import DiskCopies
+from coreto.exercises.source_map import (
+    code_at,
+)
 from coreto.exercises.student_code.node_driver import unpack
 from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
@@ -89,7 +92,7 @@ class _Teller:
         assert run.failure is not None
         self._steps = run.steps
         self._failure = run.failure
-        self._source_lines = source.split("\n")
+        self._source = source
         self._node_count = max(step.node for step in run.steps)
         self._previous: dict[Step, Step] = {}
         """For each step, the one before it at the same node."""
@@ -243,7 +246,7 @@ class _Teller:
 
     def _assignment_event(self, step: Step, name: str, subject: str) -> Event:
         assignment = re.compile(rf"\bself\.{re.escape(name)}\b[^=]*=[^=]")
-        lines = [line for line in step.lines if assignment.search(self._source_lines[line - 1])]
+        lines = [line for line in step.lines if assignment.search(code_at(line, self._source))]
         fields = {"subject": subject, "name": name, "value": _short(self._changes(step)[name])}
         return Event(step, lines[-1] if lines else None, _("{subject} sets {name} = {value}", **fields))
 

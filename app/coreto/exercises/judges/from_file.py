@@ -25,6 +25,8 @@ REPORTS_MAX = 5000
 time of the teacher's code."""
 REPORTS_PER_NODE_MAX = 1000
 """Raises that limit for more than five nodes."""
+REPORTS_PER_NODE_AND_REQUEST = 4
+"""Raises it for a long workload, in which every node may report each request, and again after a restart."""
 NAMED_MESSAGES_MAX = 3
 """A failure shows only this many of the messages that it names, which may be all of a run's."""
 
@@ -121,6 +123,10 @@ class FileJudge(Judge):
     # The events
 
     def on_request(self, step: Step) -> None:
+        self.workload_size += 1
+        self.last_request_time = step.time
+        needed_reports = REPORTS_PER_NODE_AND_REQUEST * self.schedule.node_count * self.workload_size
+        self._reports_max = max(self._reports_max, needed_reports)
         self._waiting_requests.pop(id(step.subject), None)
         self._request_events.append(self._record(_event(step)))
         if self._clients:

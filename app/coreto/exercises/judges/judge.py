@@ -50,6 +50,8 @@ class Judge:
     """Whether aimed runs get the requests of `draw_requests` too."""
     may_need_requests: ClassVar[bool] = False
     """Whether a correct solution may depend on some requests, as it can in a teacher's task; see `shrinking`."""
+    may_skip_idling: ClassVar[bool] = False
+    """Whether the search may use `engine.idling`. A judge that counts messages needs them all."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -62,6 +64,9 @@ class Judge:
         finished."""
         self.setup: dict[int, dict[str, Any]] = {}
         """Each node's `self.setup`, if the exercise has set-up data."""
+        self.workload_size = 0
+        self.last_request_time = 0.0
+        """How many requests a teacher's task has made so far, and when. The limits on a solution allow for them."""
 
     def attach(self, environment: Environment) -> None:
         """Called once, before the first step."""

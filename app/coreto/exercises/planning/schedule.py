@@ -219,6 +219,8 @@ class Schedule:
     """Whether all links have the minimum latency, so that delays alone decide the order of messages."""
     stop_time: float | None = None
     """If set, the run ends by this time, and only safety is checked."""
+    skips_idling: bool = False
+    """See `engine.idling`."""
 
     @cached_property
     def random_seed(self) -> int:

@@ -7,6 +7,7 @@ quarter of a step's time, and most handlers draw nothing. So it is put off until
 from __future__ import annotations
 
 import random
+from functools import partial
 from types import ModuleType
 from typing import Any
 
@@ -45,7 +46,8 @@ class LazyRandom(random.Random):
 
     def _apply_waiting_seed(self) -> None:
         if self._waiting_seed is not None:
-            self.seed(self._waiting_seed)
+            seed, self._waiting_seed = self._waiting_seed, None
+            super(random.Random, self).seed(seed)  # skips the type checks of `Random.seed`
 
 
 def private_random(generator: LazyRandom) -> ModuleType:
@@ -54,4 +56,19 @@ def private_random(generator: LazyRandom) -> ModuleType:
     for name, value in vars(random).items():
         is_function = getattr(value, "__self__", None) is _SHARED_GENERATOR
         setattr(module, name, getattr(generator, name) if is_function else value)
+    return module
+
+
+def private_uuid(generator: LazyRandom) -> ModuleType:
+    """Return a copy of the module `uuid` that draws from this generator, and never reads the clock or the hardware."""
+    import uuid  # slow to load, and most solutions don't need it
+
+    def new_uuid(version: int, *_arguments: object, **_options: object) -> uuid.UUID:
+        return uuid.UUID(int=generator.getrandbits(128), version=version)
+
+    module = ModuleType("uuid")
+    vars(module).update(vars(uuid), getnode=lambda: 0)
+    for version in (1, 4, 6, 7, 8):  # 3 and 5 are hashes, and 6 to 8 need Python 3.14
+        if hasattr(uuid, f"uuid{version}"):
+            setattr(module, f"uuid{version}", partial(new_uuid, version))
     return module

@@ -10,11 +10,27 @@ import io
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any, TextIO
 
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.texts import _
+
+
+def has_debugger() -> bool:
+    """Whether an IDE's debugger (VS Code and PyCharm use pydevd) or pdb is attached to this process."""
+    tracer = getattr(sys.gettrace(), "__module__", None)
+    return "pydevd" in sys.modules or "_pydevd_bundle" in sys.modules or tracer == "bdb"
+
+
+def tagged_with_file(code: CodeType) -> CodeType:
+    """Add the file name to each function's constants, because code objects that differ only in it compare equal.
+
+    pydevd caches by code object which functions have no breakpoint. After the search's hidden copy of the solution, it
+    would skip the visible one too.
+    """
+    constants = [tagged_with_file(value) if isinstance(value, CodeType) else value for value in code.co_consts]
+    return code.replace(co_consts=(*constants, (code.co_filename,)))
 
 
 class Console(io.TextIOBase):
@@ -30,6 +46,7 @@ class Console(io.TextIOBase):
         self._monitor = monitor
         self._terminal = terminal
         self._is_at_line_start = True
+        self._has_started_pdb = False
 
     @contextmanager
     def as_standard_streams(self) -> Iterator[None]:
@@ -37,9 +54,9 @@ class Console(io.TextIOBase):
             try:
                 yield
             finally:
-                if self._terminal is not None:
+                if self._has_started_pdb:
                     sys.settrace(None)  # if she was stepping in the debugger, it must not stop in the next run
-                    self._end_line()
+                self._end_line()
 
     def write(self, text: str) -> int:
         length = str.__len__(text)  # raises TypeError for bytes, as a real text stream does
@@ -55,6 +72,7 @@ class Console(io.TextIOBase):
         if self._terminal is not None:
             self._end_line()
             self._show(self._label().rstrip() + "\n")
+            self._has_started_pdb = True
             _debugger(self._monitor, self._terminal).set_trace(sys._getframe(1))
 
     def _label(self) -> str:
@@ -79,10 +97,10 @@ def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the
     import pdb  # imported late, because it is slow to load and most runs need no debugger
 
     class Debugger(pdb.Pdb):
-        """Stops only in her file."""
+        """Stops only in the solution's files."""
 
         def stop_here(self, frame: FrameType) -> bool:
-            return frame.f_code.co_filename == monitor.file_name and super().stop_here(frame)
+            return frame.f_code.co_filename in monitor.sources and super().stop_here(frame)
 
         def interaction(self, frame: FrameType | None, traceback: Any) -> None:  # noqa: ANN401 -- differs by version
             with monitor.resting(), redirect_stdout(terminal):

@@ -9,43 +9,55 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from typing import Any, NoReturn
 
 from coreto.exercises.student_code.caches import private_functools
-from coreto.exercises.student_code.chance import LazyRandom, private_random
+from coreto.exercises.student_code.chance import LazyRandom, private_random, private_uuid
 from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.student_code.queues import private_queue
 from coreto.texts import N_, _
 
 STANDARD_MODULES = (
     "__future__",
     "abc",
+    "array",
+    "base64",
+    "binascii",
     "bisect",
     "collections",
     "contextlib",
     "copy",
     "dataclasses",
+    "decimal",
     "enum",
     "fractions",
     "functools",
+    "graphlib",
     "hashlib",
     "heapq",
+    "hmac",
     "itertools",
     "json",
     "logging",
     "math",
+    "numbers",
     "operator",
     "pprint",
+    "queue",
     "random",
     "re",
     "statistics",
     "string",
+    "struct",
     "sys",
     "textwrap",
     "traceback",
     "types",
     "typing",
+    "uuid",
     "warnings",
+    "zlib",
 )
 """What a solution may use. The packaged program contains them all (build/coreto.spec)."""
 _USE_CLOCK = N_("The simulation has its own time: read it with self.now(), and wait with self.set_timer().")
@@ -67,9 +79,28 @@ class UnavailableModuleError(ModuleNotFoundError):
     """Raised for a module outside Python's library. Her code may catch it, as it would on a computer without it."""
 
 
-def import_function(monitor: Monitor, generator: LazyRandom) -> Callable[..., object]:
-    """Return the `__import__` of her builtins."""
-    private_modules = {"functools": private_functools(monitor), "random": private_random(generator)}
+def is_reserved(module: str) -> bool:
+    """Whether a file of this name can't be imported as a helper."""
+    return module in STANDARD_MODULES or module in REPLACEMENTS or module == "coreto"
+
+
+def missing_module(name: str) -> UnavailableModuleError:
+    sentence = _(
+        "A node cannot use {module}: it is neither in this solution's folder nor in the task's library.", module=name
+    )
+    return UnavailableModuleError(sentence, name=name)
+
+
+def import_function(
+    monitor: Monitor, generator: LazyRandom, uuid_generator: LazyRandom | None = None
+) -> Callable[..., object]:
+    """Return the `__import__` for everything but the solution's helpers."""
+    private_modules = {
+        "functools": cache(lambda: private_functools(monitor)),
+        "queue": cache(lambda: private_queue(monitor)),
+        "random": cache(lambda: private_random(generator)),
+        "uuid": cache(lambda: private_uuid(uuid_generator or generator)),
+    }
 
     def import_module(
         name: str,
@@ -83,16 +114,12 @@ def import_function(monitor: Monitor, generator: LazyRandom) -> Callable[..., ob
         # `fromlist`, which an `import` statement never does. Such an import gets the real module.
         is_for_python = isinstance(fromlist, list)
         if package == name and name in private_modules and not is_for_python:
-            return private_modules[name]
+            return private_modules[name]()
         if is_for_python or package in STANDARD_MODULES or package == "coreto":
             return __import__(name, globals, locals, fromlist, level)
         if package in sys.stdlib_module_names or package in REPLACEMENTS:
             return _stand_in(partial(monitor.refuse, "import", _refusal(package)))
-        sentence = _(
-            "A node cannot use {module}. Use one file: if that module is yours, copy its code into this file.",
-            module=package,
-        )
-        raise UnavailableModuleError(sentence, name=name)
+        raise missing_module(package)
 
     return import_module
 

@@ -11,6 +11,9 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any
 
+from coreto.exercises.source_map import (
+    SourceMap,
+)
 from coreto.exercises.trace import Step
 
 EVENTS_MAX = 20_000
@@ -18,8 +21,8 @@ EVENTS_MAX = 20_000
 
 
 @contextmanager
-def tracing_lines(step: Step, file_name: str) -> Iterator[None]:
-    """Set `step.lines` to the lines of this file that run in the block, and `step.callers`."""
+def tracing_lines(step: Step, sources: SourceMap) -> Iterator[None]:
+    """Set `step.lines` to the lines of these files that run in the block, and `step.callers`."""
     lines: dict[int, None] = {}
     callers: dict[int, set[int]] = {}
     event_count = 0
@@ -29,12 +32,13 @@ def tracing_lines(step: Step, file_name: str) -> Iterator[None]:
         event_count += 1
         if event_count > EVENTS_MAX:
             sys.settrace(None)
-        if frame.f_code.co_filename != file_name:
+        if frame.f_code.co_filename not in sources:
             return None
         if event == "line":
-            lines[frame.f_lineno] = None
-            if frame.f_back and frame.f_back.f_code.co_filename == file_name:
-                callers.setdefault(frame.f_lineno, set()).add(frame.f_back.f_lineno)
+            line = sources.line_of_frame(frame)
+            lines[line] = None
+            if frame.f_back and frame.f_back.f_code.co_filename in sources:
+                callers.setdefault(line, set()).add(sources.line_of_frame(frame.f_back))
         return trace
 
     previous_trace = sys.gettrace()

@@ -10,23 +10,27 @@ This base class sets no limits, so it suits trusted programs. In a child process
 from __future__ import annotations
 
 import sys
-import traceback
+from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.source_map import (
+    SourceMap,
+)
 from coreto.exercises.trace import Failure, Misuse, Step
 
 
 class Monitor:
-    """Follows the code of one file."""
+    """Follows the code of one solution."""
 
-    def __init__(self, path: Path) -> None:
-        self.file_name = str(path.absolute())
-        """The file name in her stack frames. It is absolute, because the packaged program would look for a relative
-        path among its own files."""
+    def __init__(self, path: Path, sources: SourceMap | None = None) -> None:
+        self.sources = sources or SourceMap(path)
+        self.file_name = self.sources.main_file
+        self.steps: list[Step] = []
+        """The record of the current run."""
         self.schedule: Schedule | None = None
         self.step: Step | None = None
         """The running step, or else the last one. None while her file is loading."""
@@ -44,11 +48,12 @@ class Monitor:
     def begin_run(self, schedule: Schedule) -> None:
         self.schedule = schedule
         self.call_count = 0
+        self.steps = []
 
     def note_refusal(self, misuse: Misuse) -> None:
         """Keep the first refusal, with her line. Call this while her frame is still on the stack."""
         if self.refusal is None:
-            lines = (frame.f_lineno for frame in self.frames_in(sys._getframe()))
+            lines = map(self.sources.line_of_frame, self.frames_in(sys._getframe()))
             self.refusal = Failure(misuse.rule, str(misuse), line=next(lines, None))
 
     def refuse(self, rule: str, sentence: str) -> NoReturn:
@@ -64,21 +69,26 @@ class Monitor:
         """Return her frames of a stack, the innermost first."""
         frames = []
         while frame is not None:
-            if frame.f_code.co_filename == self.file_name:
+            if frame.f_code.co_filename in self.sources:
                 frames.append(frame)
             frame = frame.f_back
         return frames
 
     def line_of(self, error: BaseException) -> int | None:
         """Return her innermost line that an exception has passed."""
-        frames = traceback.walk_tb(error.__traceback__)
-        lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
-        return lines[-1] if lines else None
+        return self.sources.line_of_error(error)
 
     def note_error(self, error: BaseException | None) -> None:
         """Called with an exception that enters an `except` of hers, or leaves her code. Ctrl-C is raised again."""
         if isinstance(error, KeyboardInterrupt):
             raise error
+
+    def note_hash_order(self) -> None:
+        """Called for a loop over a set that a worker, with its fixed hash seed, may order differently."""
+
+    def breakpoint_function(self) -> Callable[..., object] | None:
+        """Return the `breakpoint` of a visible run, or None for Coreto's own debugger."""
+        return None
 
     def resting(self) -> AbstractContextManager[None]:
         """Return a context in which the limits on time are suspended, for the debugger's prompt."""

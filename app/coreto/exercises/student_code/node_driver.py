@@ -9,20 +9,21 @@ her loaded file, so all nodes share it. It knows which handler is running, and k
 
 from __future__ import annotations
 
+import io
 import math
-import random
+import pickle
 import sys
-from collections.abc import Callable
-from functools import lru_cache, wraps
-from typing import Any, Concatenate, ParamSpec, Protocol
+from functools import lru_cache
+from typing import Any, Protocol
 
 import msgpack
 
 from coreto.exercises.node import Node
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.student_code.line_tracing import tracing_lines
+from coreto.exercises.student_code.packing_advice import packing_advice
 from coreto.exercises.student_code.solution import Solution
-from coreto.exercises.trace import Failure, Misuse, Poll, Report, Send, SetTimer, Step, StepKind, Store
+from coreto.exercises.trace import Failure, Poll, Report, Send, SetTimer, Step, StepKind, Store
 from coreto.exercises.variables import describe, variables_of
 from coreto.texts import _
 
@@ -30,12 +31,14 @@ PACKED_BYTES_MAX = 16_384
 """Maximum size of a message, a report or a stored value."""
 LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
 """The same in one of the `long_runs`, where a log has several times as many entries."""
+PACKED_BYTES_PER_REQUEST = 256
+"""Raises the limit in a task with many requests, so that a log of them all still fits."""
 _MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
 _PACKER = msgpack.Packer()
 
 
 class Computer(Protocol):
-    """Performs the actions of one node. A method may raise `Misuse`."""
+    """Performs the actions of one node. `Monitor.refuse` may end any of them."""
 
     def send(self, send: Send) -> None: ...
 
@@ -51,24 +54,7 @@ class Computer(Protocol):
 
     def report(self, report: Report) -> None: ...
 
-
-Arguments = ParamSpec("Arguments")
-
-
-def _action(
-    method: Callable[Concatenate[NodeDriver, Arguments], None],
-) -> Callable[Concatenate[NodeDriver, Arguments], None]:
-    """Decorate an action, so that the monitor records its `Misuse` before her code can catch that exception."""
-
-    @wraps(method)
-    def perform(driver: NodeDriver, /, *arguments: Arguments.args, **options: Arguments.kwargs) -> None:
-        try:
-            method(driver, *arguments, **options)
-        except Misuse as misuse:
-            driver.monitor.note_refusal(misuse)
-            raise
-
-    return perform
+    def workload_size(self) -> int: ...
 
 
 class NodeDriver:
@@ -121,12 +107,11 @@ class NodeDriver:
         # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
         # fault, the steps that this fault did not affect still draw the same numbers.
         seed = hash((self._schedule.random_seed, self._id, step.time, self._steps_at_this_time))
-        solution.generator.seed_later(seed)
-        if solution.uses_statistics:  # that module uses the real `random`, and not her copy
-            random.seed(seed)
+        for seeder in solution.seeders:
+            seeder(seed)
         try:
             if monitor.is_tracing:
-                with tracing_lines(step, monitor.file_name):
+                with tracing_lines(step, monitor.sources):
                     self._call_handler(step)
             else:
                 self._call_handler(step)
@@ -143,6 +128,19 @@ class NodeDriver:
     def variables(self) -> dict[str, str]:
         return {} if self._node is None else variables_of(self._node)
 
+    def memory_image(self) -> bytes | None:
+        """Return bytes that change whenever the node's memory does, or None if some of it can't be captured."""
+        if self._caches:
+            return None
+        image = io.BytesIO()
+        pickler = pickle.Pickler(image)
+        pickler.dispatch_table = {NodeDriver: lambda _driver: (object, ())}
+        try:
+            pickler.dump(self._node)
+        except Exception:  # a closure, a generator, or whatever the student's `__getstate__` raises
+            return None
+        return image.getvalue()
+
     def _call_handler(self, step: Step) -> None:
         """Start the node if it is down. Otherwise `step.subject` is the message, the timer's label or the request, and
         the `cause` of a message is the step that sent it."""
@@ -152,7 +150,7 @@ class NodeDriver:
             assert step.cause is not None
             self._node.on_message(step.cause.node, unpack(step.subject.packed))
         elif step.kind is _TIMER:
-            self._node.on_timer(self._timer_names[step.subject])  # type: ignore[arg-type]  # as she gave it
+            self._node.on_timer(self._timer_names[step.subject])
         elif type(step.subject) is Poll:  # flat, and too frequent for a deep copy
             self._node.on_request(step.subject.copy())
         else:
@@ -172,7 +170,6 @@ class NodeDriver:
 
     # The actions of `Node`
 
-    @_action
     def send(self, receiver: object, message: object) -> None:
         if type(receiver) is not int or receiver not in self._schedule.nodes:
             sentence = _(
@@ -180,28 +177,25 @@ class NodeDriver:
                 receiver=describe(receiver),
                 count=self._schedule.node_count,
             )
-            raise Misuse("receiver", sentence)
+            self.monitor.refuse("receiver", sentence)
         if not isinstance(message, dict):
-            raise Misuse("message", _("A message must be a dict, but this is {value}.", value=describe(message)))
-        self._computer.send(Send(_calling_line(), receiver, _pack(message, self._bytes_max)))
+            self.monitor.refuse("message", _("A message must be a dict, but this is {value}.", value=describe(message)))
+        self._computer.send(Send(self._calling_line(), receiver, self._pack(message)))
 
-    @_action
     def set_timer(self, name: object, seconds: object) -> None:
         if not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
             sentence = _('A timer needs a name, and seconds that are not negative: self.set_timer("retry", 0.5).')
-            raise Misuse("timer", sentence)
+            self.monitor.refuse("timer", sentence)
         plain_seconds = seconds if type(seconds) is int else float(seconds)
-        self._computer.set_timer(SetTimer(_calling_line(), self._label_of(name), plain_seconds))
+        self._computer.set_timer(SetTimer(self._calling_line(), self._label_of(name), plain_seconds))
 
-    @_action
     def cancel_timer(self, name: object) -> None:
-        self._computer.cancel_timer(_calling_line(), self._label_of(name))
+        self._computer.cancel_timer(self._calling_line(), self._label_of(name))
 
-    @_action
     def store(self, values: dict[str, object]) -> None:
         # `str.__str__` gives a plain string, even if she has passed a subclass of `str`.
-        packed_values = {str.__str__(name): _pack(value, self._bytes_max) for name, value in values.items()}
-        self._computer.store(Store(_calling_line(), list(packed_values), packed_values))
+        packed_values = {str.__str__(name): self._pack(value) for name, value in values.items()}
+        self._computer.store(Store(self._calling_line(), list(packed_values), packed_values))
 
     def load(self, name: str, default: object) -> object:
         packed = self._computer.load(name)
@@ -210,9 +204,35 @@ class NodeDriver:
     def now(self) -> float:
         return self._computer.now()
 
-    @_action
     def report(self, result: dict[str, object]) -> None:
-        self._computer.report(Report(_calling_line(), unpack(_pack(result, self._bytes_max))))
+        self._computer.report(Report(self._calling_line(), unpack(self._pack(result))))
+
+    def _calling_line(self) -> int:
+        """Return the line of the student's call, which gets here through `Node` and the action."""
+        frame = sys._getframe(3)
+        if frame.f_code.co_filename == self.monitor.file_name:
+            return frame.f_lineno
+        return self.monitor.sources.line_of_frame(frame)
+
+    def _pack(self, value: object) -> bytes:
+        try:
+            packed: bytes = _PACKER.pack(value)
+            if len(packed) > self._bytes_max:
+                self._check_size(len(packed))
+            return _checked(packed)
+        except (TypeError, ValueError, OverflowError):
+            sentence = _(
+                "A node can send, store and report only None, booleans, numbers, strings, bytes, and lists and dicts "
+                "of these."
+            )
+            self.monitor.refuse("packing", f"{sentence} {packing_advice(value)}")
+
+    def _check_size(self, size: int) -> None:
+        limit = max(self._bytes_max, PACKED_BYTES_PER_REQUEST * self._computer.workload_size())
+        if size > limit:
+            self.monitor.refuse(
+                "size", _("This value takes {size} bytes, and the limit is {limit}.", size=size, limit=limit)
+            )
 
     def _label_of(self, name: object) -> str:
         try:
@@ -221,7 +241,7 @@ class NodeDriver:
             sentence = _(
                 "The name of a timer must be a string, a number or a tuple, but this is {value}.", value=describe(name)
             )
-            raise Misuse("timer", sentence) from None
+            self.monitor.refuse("timer", sentence)
         if label is None:
             label = describe(str.__str__(name) if isinstance(name, str) else name)
             while label in self._timer_names:  # as for two objects of one class
@@ -241,30 +261,8 @@ def plain_copy(content: dict[str, Any]) -> dict[str, Any]:
     return copy
 
 
-def _calling_line() -> int:
-    """Return the line of the learner's call. It reaches this function through `Node`, `_action` and `NodeDriver`."""
-    return sys._getframe(4).f_lineno
-
-
 @lru_cache(maxsize=1024)
-def _check_unpacking(packed: bytes) -> None:
-    """A tuple as the key of a dict can be packed, but not unpacked."""
+def _checked(packed: bytes) -> bytes:
+    """A tuple as the key of a dict can be packed, but not unpacked. The cache also lets equal messages share memory."""
     unpack(packed)
-
-
-def _pack(value: object, bytes_max: int) -> bytes:
-    try:
-        packed: bytes = _PACKER.pack(value)
-        if len(packed) <= bytes_max:
-            _check_unpacking(packed)
-    except (TypeError, ValueError, OverflowError) as error:
-        sentence = _(
-            "A node can send, store and report only None, booleans, numbers, strings, bytes, and lists and dicts of "
-            "these. This value is something else ({reason}). Turn a set into a list with sorted().",
-            reason=error,
-        )
-        raise Misuse("packing", sentence) from None
-    if len(packed) > bytes_max:
-        sentence = _("This value takes {size} bytes, and the limit is {limit}.", size=len(packed), limit=bytes_max)
-        raise Misuse("size", sentence)
     return packed

@@ -14,6 +14,7 @@ import dataclasses
 import sys
 from collections.abc import Callable, Iterator
 from enum import Enum
+from functools import partial
 
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.variables import describe
@@ -36,7 +37,10 @@ def rewrite(tree: ast.Module) -> None:
 
 
 def inserted_functions(monitor: Monitor) -> dict[str, Callable[..., object]]:
-    return {"__ordered__": _in_repeatable_order, "__caught__": lambda: monitor.note_error(sys.exception())}
+    return {
+        "__ordered__": partial(_in_repeatable_order, monitor),
+        "__caught__": lambda: monitor.note_error(sys.exception()),
+    }
 
 
 def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
@@ -45,9 +49,11 @@ def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) ->
     return ast.copy_location(ast.Call(name, list(arguments), []), location)
 
 
-def _in_repeatable_order(items: object) -> object:
+def _in_repeatable_order(monitor: Monitor, items: object) -> object:
     if (type(items) is not set and type(items) is not frozenset) or all(map(_has_stable_hash, items)):
         return items
+    if len(items) > 1 and sys.flags.hash_randomization:
+        monitor.note_hash_order()
     return _in_step_with(iter(items), sorted(items, key=describe))
 
 

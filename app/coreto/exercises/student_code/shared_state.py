@@ -11,59 +11,119 @@ from __future__ import annotations
 import gc
 import itertools
 import operator
+from array import array
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
+from queue import Queue
 from random import Random
-from types import CellType, FunctionType, GeneratorType, MemberDescriptorType, ModuleType
-from typing import Any
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    FunctionType,
+    GeneratorType,
+    GetSetDescriptorType,
+    MemberDescriptorType,
+    ModuleType,
+)
+from typing import Any, NamedTuple
 
 from coreto.exercises.node import Node
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
 """Immutable types that contain no other objects."""
-_TRANSPARENT_MODULES = ("builtins", "collections", "itertools", "types", "_collections")
+_TRANSPARENT_MODULES = ("builtins", "collections", "itertools", "types", "_collections", "array", "graphlib")
 """The snapshot looks inside objects of her own classes, and of classes from these modules. Other objects, such as a
 logger, change their internal caches although her code shares nothing."""
+_FROZEN = (tuple, frozenset, property, staticmethod, classmethod, BuiltinFunctionType, GetSetDescriptorType)
+"""Objects of exactly these types always hold the same parts."""
 _UNSET = object()
 
 Part = tuple[str | None, object]
 """An object inside another, and its name in her code if it has one of its own."""
 
 
+class Variable(NamedTuple):
+    """A name, and the module in which to look for its definition."""
+
+    name: str
+    module: str
+
+
+_Record = tuple[Variable, Callable[[], list[object]], list[object]]
+
+
 class Snapshot:
     """The state of everything that lives outside the nodes."""
 
-    def __init__(self, module: ModuleType) -> None:
-        self._module = module
-        self._records: list[tuple[str, Callable[[], list[object]], list[object]]] = []
+    def __init__(self, module: ModuleType, *helpers: ModuleType) -> None:
+        self._modules: dict[str, ModuleType] = {}
+        self._views: list[Collection[object]] = []
+        """Live views of all namespaces and plain containers. Comparing them in one pass is fast enough for every
+        step."""
+        self._other_records: list[_Record] = []
+        """The `_records` that `_views` doesn't cover."""
+        self._records: list[_Record] = []
         """For each object: the name of the variable through which it was reached, a function that reads its contents,
         and its contents at the start."""
-        self._namespaces: list[tuple[Mapping[str, object], dict[str, object]]] = []
+        self._namespaces: list[tuple[str, Mapping[str, object], dict[str, object]]] = []
         """For her module, her classes and `Node`: the live attributes, and a copy of them from the start."""
-        waiting: deque[tuple[str, object]] = deque([("", module), ("", Node)])
-        seen: dict[int, object] = {}
-        while waiting:
-            name, value = waiting.popleft()
-            if id(value) not in seen and type(value) not in _ATOMS:
-                seen[id(value)] = value
-                waiting += ((own_name or name, part) for own_name, part in self._note(name, value))
+        self._seen: dict[int, object] = {}
+        self._viewed: list[object] = []
+        """What `_views` held when everything was last found unchanged."""
+        self.add(module, *helpers)
+
+    def add(self, *modules: ModuleType) -> None:
+        """Watch these modules too, given in the order in which they started to load."""
+        self._modules |= {module.__name__: module for module in modules}
+        # Importers come last, so that a variable belongs to the module that defines it.
+        for root in reversed(modules):
+            waiting: deque[Part] = deque([("", root), ("", Node)])
+            while waiting:
+                name, value = waiting.popleft()
+                is_other_module = isinstance(value, ModuleType) and value is not root
+                if id(value) not in self._seen and type(value) not in _ATOMS and not is_other_module:
+                    self._seen[id(value)] = value
+                    parts = self._note(Variable(name or "", root.__name__), value)
+                    waiting += ((own_name or name, part) for own_name, part in parts)
 
     def changed_name(self) -> str | None:
-        """Return the name of a variable that has changed since the start, or whose contents have."""
-        for namespace, at_start in self._namespaces:
-            if not _are_same(list(namespace.values()), list(at_start.values())):
-                for name in {**at_start, **namespace}:
-                    values = [namespace.get(name, _UNSET)], [at_start.get(name, _UNSET)]
-                    if not _is_internal(name) and not _are_same(*values):
-                        return name
-        return next((name for name, read, at_start in self._records if not _are_same(read(), at_start)), None)
+        variable = self.changed_variable()
+        return variable.name if variable else None
 
-    def _note(self, name: str, value: Any) -> Iterator[Part]:  # noqa: ANN401 -- any object of hers
+    def changed_variable(self) -> Variable | None:
+        """Return a variable that has changed since the start, or whose contents have."""
+        viewed = self._read_views()
+        if _are_same(viewed, self._viewed):
+            return _first_changed(self._other_records)
+        variable = self._rebound_variable() or _first_changed(self._records)
+        if variable is None:
+            self._viewed = viewed
+        return variable
+
+    def _read_views(self) -> list[object]:
+        return [*map(len, self._views), *itertools.chain.from_iterable(self._views)]
+
+    def _rebound_variable(self) -> Variable | None:
+        for module_name, namespace, at_start in self._namespaces:
+            for name in {**at_start, **namespace}:
+                value = namespace.get(name, _UNSET)
+                is_new_submodule = name not in at_start and isinstance(value, ModuleType) and self._is_namespace(value)
+                if not (_is_internal(name) or is_new_submodule or _is_same(value, at_start.get(name, _UNSET))):
+                    return Variable(name, module_name)
+        return None
+
+    def _is_namespace(self, value: object) -> bool:
+        if isinstance(value, ModuleType):
+            return value.__name__ in self._modules
+        return value is Node or (isinstance(value, type) and self._is_hers(value))
+
+    def _note(self, variable: Variable, value: Any) -> Iterator[Part]:  # noqa: ANN401 -- any object of hers
         """Record an object's contents, and yield them."""
-        if value is self._module or value is Node or (isinstance(value, type) and self._is_hers(value)):
-            self._namespaces.append((vars(value), dict(vars(value))))
+        if self._is_namespace(value):
+            self._namespaces.append((variable.module, vars(value), dict(vars(value))))
+            self._views.append(vars(value).values())
             if value is not Node:
                 # Skip entries such as `__builtins__`, but follow methods such as `__init__`.
                 yield from (item for item in vars(value).items() if not _is_internal(item[0]) or callable(item[1]))
@@ -71,11 +131,17 @@ class Snapshot:
             yield from self._parts_of_function(value)
         elif not isinstance(value, type | ModuleType) and self._is_transparent(type(value)):
             contents = _contents_of(value)
-            self._records.append((name, partial(_contents_of, value), contents))
+            self._records.append((variable, partial(_contents_of, value), contents))
+            if type(value) is dict:
+                self._views += [value, value.values()]
+            elif type(value) in (list, set, deque):
+                self._views.append(value)
+            elif type(value) not in _FROZEN:
+                self._other_records.append(self._records[-1])
             yield from ((None, part) for part in (type(value), *contents))
 
     def _parts_of_function(self, function: FunctionType) -> Iterator[Part]:
-        if function.__globals__ is not vars(self._module):
+        if all(function.__globals__ is not vars(module) for module in self._modules.values()):
             if hasattr(function, "__wrapped__"):  # as a cached function of hers has
                 yield None, vars(function)
             return
@@ -91,10 +157,15 @@ class Snapshot:
         yield from zip(code.co_freevars, function.__closure__ or (), strict=True)
 
     def _is_hers(self, kind: type) -> bool:
-        return kind.__module__ == self._module.__name__
+        return kind.__module__ in self._modules
 
     def _is_transparent(self, kind: type) -> bool:
-        return self._is_hers(kind) or kind.__module__ in _TRANSPARENT_MODULES or kind in (partial, Random)
+        is_known_container = kind in (partial, Random) or issubclass(kind, Queue)
+        return self._is_hers(kind) or kind.__module__ in _TRANSPARENT_MODULES or is_known_container
+
+
+def _first_changed(records: list[_Record]) -> Variable | None:
+    return next((variable for variable, read, at_start in records if not _are_same(read(), at_start)), None)
 
 
 def _contents_of(value: Any) -> list[object]:  # noqa: ANN401 -- any object of hers
@@ -103,7 +174,7 @@ def _contents_of(value: Any) -> list[object]:  # noqa: ANN401 -- any object of h
     contents: list[object] = []
     if isinstance(value, dict):
         contents += [*dict.keys(value), *dict.values(value)]
-    for container in (list, tuple, deque, set, frozenset, bytearray):
+    for container in (list, tuple, deque, set, frozenset, bytearray, array):
         if isinstance(value, container):
             contents += container.__iter__(value)  # type: ignore[arg-type]
     if isinstance(value, Random):

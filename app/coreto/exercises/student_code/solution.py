@@ -1,4 +1,4 @@
-"""Loads the learner's file, and turns whatever goes wrong in it into a sentence with a line.
+"""Loads the learner's file and its helpers, and turns whatever goes wrong in them into a sentence with a line.
 
 This is no sandbox: her file runs with her rights, like any program that she starts. The rules here only keep a run
 repeatable, and keep the nodes apart.
@@ -16,14 +16,20 @@ import sys
 import traceback
 import warnings
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import NoReturn, TextIO
+from typing import Any, NoReturn, TextIO
 
 from coreto.exercises.node import Node
+from coreto.exercises.source_map import (
+    Helper,
+    code_at,
+)
 from coreto.exercises.student_code.chance import LazyRandom
-from coreto.exercises.student_code.debugging import Console
+from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
+from coreto.exercises.student_code.module_loader import ModuleLoader
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
@@ -32,6 +38,7 @@ from coreto.exercises.student_code.source_clues import (
     is_never_called,
     line_of_member,
     line_of_unseeded_chance,
+    parse_or_none,
 )
 from coreto.exercises.trace import Failure, FailureError
 from coreto.texts import _
@@ -56,23 +63,48 @@ class Solution:
     """The learner's file, ready to run. Raises `FailureError` if the file cannot be used."""
 
     def __init__(self, path: Path, source: str, monitor: Monitor | None = None, terminal: TextIO | None = None) -> None:
-        """Without a `monitor`, her code has no limits. Without a `terminal`, `print` and `breakpoint` show nothing."""
+        """Without a `monitor`, there are no limits and no helpers. Without a `terminal`, `print` and `breakpoint`
+        show nothing."""
         self.path = path
+        self.source = source
         self.lines = source.split("\n")
         self.monitor = monitor or Monitor(path)
         """Follows her code while it runs, and remembers a *refusal*: something forbidden that it has tried."""
         self.console = Console(self.monitor, terminal)
-        self._tree = self._parse(source)
+        self._sources = self.monitor.sources
+        self._trees = {self._sources.main_file: self._parse(self._sources.main_file, source)}
+        """By file name. A helper's syntax error is reported only if the helper gets imported."""
+        for helper in self._sources.helpers.values():
+            if tree := parse_or_none(helper.source):
+                self._trees[self._sources.file_name(helper.path)] = tree
         self.generator = LazyRandom(0)
         """The source of the module `random` that her code imports. `NodeDriver` seeds it."""
-        self.uses_statistics = imports_module(self._tree, "statistics")
-        """That module draws from the real `random`, not from `generator`, so `NodeDriver` must seed both."""
+        self._uuid_generator = LazyRandom(1)
+        """Separate, so that a call of `random.seed` can't make UUIDs collide."""
+        self.seeders: list[Callable[[int], None]] = [self.generator.seed_later]
+        """Each takes the seed of the next handler call."""
+        if self._imports("uuid"):
+            self.seeders.append(lambda seed: self._uuid_generator.seed_later(seed + 1))
+        if self._imports("statistics"):  # it draws from the real `random`
+            self.seeders.append(random.seed)
         self.has_setup = False
         """Whether a node has been given `self.setup`."""
-        self._module = self._execute()
+        self._is_loading = True
+        self._module = ModuleType(MODULE_NAME)
+        standard_import = import_function(self.monitor, self.generator, self._uuid_generator)
+        self._loader = ModuleLoader(self._module, self._sources, self._execute_helper, standard_import)
+        self._builtins = vars(builtins) | inserted_functions(self.monitor)
+        self._builtins.update(
+            __import__=self._import,
+            breakpoint=(terminal and self.monitor.breakpoint_function()) or self.console.breakpoint,
+            open=self._refuse_io,
+            input=self._refuse_io,
+        )
+        self._execute_main()
+        self._is_loading = False
         self.node_class = self._find_node_class()
         self._check_handlers()
-        self.shared_state = Snapshot(self._module)
+        self.shared_state = Snapshot(self._module, *self._loader.loaded_helpers)
         """Her variables outside the nodes as they are after loading, for `check_nothing_is_shared`."""
 
     def failure_of(self, error: BaseException) -> Failure:
@@ -83,6 +115,8 @@ class Solution:
         self.monitor.note_error(error)
         if refusal := self.monitor.take_refusal():
             return refusal
+        if isinstance(error, FailureError):  # from loading a helper
+            return error.failure
         line = self.monitor.line_of(error)
         if isinstance(error, UnavailableModuleError):
             return Failure("import", str(error), line=line)
@@ -103,7 +137,8 @@ class Solution:
         """Explain a failed call such as `self.store(…)`, if the file has its own method or variable of that name."""
         names = [*ACTION_FORMS, "setup"] if self.has_setup else ACTION_FORMS
         for name in names:
-            if f"self.{name}(" in self.lines[line - 1] and (own_line := line_of_member(self._tree, name)):
+            is_called = f"self.{name}(" in code_at(line, self.source)
+            if is_called and (own_line := self._find_line(partial(line_of_member, name=name))):
                 return ". " + _(
                     "Line {line} defines your own {name}, which clashes with Coreto's self.{name}. Rename yours.",
                     line=own_line,
@@ -113,75 +148,117 @@ class Solution:
 
     def check_nothing_is_shared(self) -> None:
         """Raise `FailureError` if a node has changed a variable that lives outside the nodes."""
-        name = self.shared_state.changed_name()
-        if name is not None:
+        if variable := self.shared_state.changed_variable():
+            name = variable.name
             sentence = _(
                 "All nodes share the variable {name}, and one of them changed it. Real nodes share no memory: "
                 "create self.{name} in on_start.",
                 name=name,
             )
-            _fail("shared-state", sentence, self.line_of(name))
+            _fail("shared-state", sentence, self.line_of(name, variable.module))
 
-    def line_of(self, name: str) -> int | None:
-        """Return the first line that defines a name."""
-        return min((node.lineno for node in ast.walk(self._tree) if _defines(node, name)), default=None)  # type: ignore[attr-defined]
+    def line_of(self, name: str, module: str = MODULE_NAME) -> int | None:
+        """Return the first line that defines a name, preferably in this module."""
+        return self._find_line(partial(_line_of_definition, name=name), module)
 
     def handler_lines(self) -> set[int]:
         """Return the lines of the four handlers, without those of the methods that they call."""
-        functions = (node for node in ast.walk(self._tree) if isinstance(node, ast.FunctionDef))
-        handlers = [function for function in functions if function.name in HANDLERS]
-        return {line for handler in handlers for line in range(handler.lineno, (handler.end_lineno or 0) + 1)}
+        return {
+            self._sources.line(file_name, number)
+            for file_name, tree in self._trees.items()
+            for node in ast.walk(tree)
+            if isinstance(node, ast.FunctionDef) and node.name in HANDLERS
+            for number in range(node.lineno, (node.end_lineno or 0) + 1)
+        }
 
     def line_of_unseeded_chance(self) -> int | None:
-        return line_of_unseeded_chance(self._tree)
+        return self._find_line(line_of_unseeded_chance)
+
+    def _find_line(self, find: Callable[[ast.Module], int | None], first_module: str = MODULE_NAME) -> int | None:
+        helper = self._helper_named(first_module)
+        first_file = self._sources.file_name(helper.path if helper else self.path)
+        for file_name in sorted(self._trees, key=first_file.__ne__):
+            if number := find(self._trees[file_name]):
+                return self._sources.line(file_name, number)
+        return None
+
+    def _helper_named(self, module: str) -> Helper | None:
+        return self._sources.helpers.get(module.partition(".")[2])
+
+    def _imports(self, module: str) -> bool:
+        return any(imports_module(tree, module) for tree in self._trees.values())
 
     # Loading
 
-    def _parse(self, source: str) -> ast.Module:
+    def _parse(self, file_name: str, source: str) -> ast.Module:
         try:
             with warnings.catch_warnings(action="ignore"):
-                compile(source, str(self.path), "exec", dont_inherit=True)  # finds more errors than parsing does
+                compile(source, file_name, "exec", dont_inherit=True)  # finds more errors than parsing does
                 return ast.parse(source)
         except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
             reason = error.msg if isinstance(error, SyntaxError) else error
             version = "{}.{}".format(*sys.version_info)  # her own Python may be newer than the packaged program's
             sentence = _("Python {version} cannot read this: {reason}", version=version, reason=reason)
-            _fail("syntax", sentence, getattr(error, "lineno", None))
+            number = getattr(error, "lineno", None)
+            if number is None and file_name != self._sources.main_file:
+                number = 1  # so that the failure names the helper
+            _fail("syntax", sentence, number and self._sources.line(file_name, number))
 
-    def _execute(self) -> ModuleType:
-        """Run the top level of her file as a new module. It has its own builtins, which control its imports and refuse
-        files and the keyboard."""
-        file_name = self.monitor.file_name
-        module = ModuleType(MODULE_NAME)
-        replaced = {
-            "__import__": import_function(self.monitor, self.generator),
-            "breakpoint": self.console.breakpoint,
-            "open": self._refuse_io,
-            "input": self._refuse_io,
-        }
-        vars(module).update(
-            __file__=file_name, __builtins__=vars(builtins) | replaced | inserted_functions(self.monitor)
-        )
-        sys.modules[MODULE_NAME] = module  # `dataclasses` looks for it there
+    def _execute(self, module: ModuleType, path: Path, source: str) -> None:
+        """Run a file's top level, with builtins that control its imports and refuse files and the keyboard."""
+        file_name = self._sources.file_name(path)
+        tree = self._parse(file_name, source)
+        vars(module).update(__file__=str(path.absolute()), __builtins__=self._builtins)
         # The debugger shows these lines. It could not read a file in an old Windows encoding itself.
-        linecache.cache[file_name] = (0, None, [f"{line}\n" for line in self.lines], file_name)
+        linecache.cache[file_name] = (0, None, [f"{line}\n" for line in source.split("\n")], file_name)
         # Inserts calls that make the order of loops repeatable, and show the monitor the exceptions that she catches.
-        rewrite(self._tree)
+        rewrite(tree)
+        with warnings.catch_warnings(action="ignore"):
+            exec(tagged_with_file(compile(tree, file_name, "exec", dont_inherit=True)), vars(module))
+
+    def _import(self, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `__import__`
+        """After an import inside a handler, watch the new helpers for shared state too."""
+        if self._is_loading:
+            return self._loader.import_module(*arguments, **options)
+        helper_count = len(self._loader.loaded_helpers)
+        try:
+            return self._loader.import_module(*arguments, **options)
+        finally:
+            if new_helpers := self._loader.loaded_helpers[helper_count:]:
+                self.shared_state.add(*new_helpers)
+
+    def _execute_helper(self, module: ModuleType, helper: Helper) -> None:
+        # An import inside a handler runs the helper only once per process. So the helper's random numbers must
+        # neither depend on that handler's seed nor use up its numbers.
+        states = {generator: generator.getstate() for generator in (self.generator, self._uuid_generator)}
+        was_loading, self._is_loading = self._is_loading, True
+        for number, generator in enumerate(states):
+            generator.seed(f"{module.__name__}/{number}")
+        try:
+            self._execute(module, helper.path, helper.source)
+        finally:
+            self._is_loading = was_loading
+            for generator, state in states.items():
+                generator.setstate(state)
+
+    def _execute_main(self) -> None:
+        sys.modules[MODULE_NAME] = self._module  # `dataclasses` looks for it there
         random.seed(0)
         try:
-            with warnings.catch_warnings(action="ignore"), self.console.as_standard_streams():
-                exec(compile(self._tree, file_name, "exec", dont_inherit=True), vars(module))
+            with self.console.as_standard_streams():
+                self._execute(self._module, self.path, self.source)
         except BaseException as error:
             raise FailureError(self.failure_of(error)) from None
         if refusal := self.monitor.take_refusal():  # her code has caught the exception of a refusal
             raise FailureError(refusal)
-        return module
 
     def _find_node_class(self) -> type[Node]:
-        """Return her subclass of `Node`. She may also have base classes of her own."""
+        """Return her subclass of `Node`. An imported one counts only if the main file defines none."""
         classes = [value for value in vars(self._module).values() if isinstance(value, type)]
         node_classes = [value for value in dict.fromkeys(classes) if issubclass(value, Node) and value is not Node]
-        leaves = [value for value in node_classes if not value.__subclasses__()]
+        node_classes = [value for value in node_classes if value.__module__ == MODULE_NAME] or node_classes
+        bases = {base for value in node_classes for base in value.__mro__[1:]}
+        leaves = [value for value in node_classes if value not in bases]
         if not leaves:
             _fail("class", _("The file has no subclass of Node. `coreto learn lamport` writes a file to start from."))
         if len(leaves) > 1:
@@ -192,7 +269,11 @@ class Solution:
 
     def _check_handlers(self) -> None:
         """Fail for a misspelt handler, wrong parameters, or a method `on_…` that nothing calls."""
-        own_names = [name for name in dir(self.node_class) if not hasattr(Node, name)]
+        # A library may offer methods that this solution has no use for.
+        own_names = [
+            name for name in dir(self.node_class) if not hasattr(Node, name) and not self._is_from_library(name)
+        ]
+        program = ast.Module([statement for tree in self._trees.values() for statement in tree.body], [])
         for name in HANDLERS:
             handler, model = getattr(self.node_class, name), getattr(Node, name)
             if handler is model:  # she has not overridden it; perhaps under a similar name
@@ -205,7 +286,7 @@ class Solution:
                 sentence = _("Write this handler as `{form}`, without async or yield.", form=form)
                 _fail("handler", sentence, self.line_of(name))
         for name in own_names:
-            if name.startswith("on_") and is_never_called(self._tree, name):
+            if name.startswith("on_") and is_never_called(program, name):
                 sentence = _(
                     "Nothing calls {name}. Coreto calls only these handlers: {handlers}.",
                     name=name,
@@ -213,8 +294,16 @@ class Solution:
                 )
                 _fail("handler", sentence, self.line_of(name))
 
+    def _is_from_library(self, member: str) -> bool:
+        owners = [self._helper_named(base.__module__) for base in self.node_class.__mro__ if member in vars(base)]
+        return any(owner and owner.is_library for owner in owners)
+
     def _refuse_io(self, *_arguments: object, **_options: object) -> NoReturn:
         self.monitor.refuse("input-output", _("A node has no files and no keyboard. Use self.store() and self.load()."))
+
+
+def _line_of_definition(tree: ast.Module, name: str) -> int | None:
+    return min((node.lineno for node in ast.walk(tree) if _defines(node, name)), default=None)  # type: ignore[attr-defined]
 
 
 def _defines(node: ast.AST, name: str) -> bool:

@@ -1,7 +1,7 @@
 """Answers questions about a learner's file by reading its source, without running it.
 
 Most answers give an error message its line: the loop that never ends, or the call that makes a run unrepeatable. The
-last two functions help to sort the files that a class has handed in.
+last functions help to sort the files that a class has handed in.
 """
 
 from __future__ import annotations
@@ -13,6 +13,14 @@ from collections.abc import Iterator
 
 LOOKUPS_BY_NAME = ("getattr", "methodcaller", "attrgetter", "vars", "dir", "__dict__", "__getattribute__")
 """With one of these she may call a method without writing its name, as in `getattr(self, "on_" + kind)`."""
+
+
+def parse_or_none(source: str) -> ast.Module | None:
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return ast.parse(source)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
 
 
 def is_never_called(tree: ast.Module, method_name: str) -> bool:
@@ -96,14 +104,40 @@ def imported_names(source: str) -> set[str]:
 
 def may_have_node(source: str) -> bool:
     """Whether a file seems meant as a solution, also one with a syntax error. It is not run to find out."""
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            nodes = list(ast.walk(ast.parse(source)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    tree = parse_or_none(source)
+    if tree is None:
         return re.search(r"coreto\b.*\bNode\b|\(\s*Node\s*\)|\bexercise\s*=", source) is not None
-    classes = [node for node in nodes if isinstance(node, ast.ClassDef) and node.bases]
+    classes = [node for node in ast.walk(tree) if isinstance(node, ast.ClassDef) and node.bases]
     assignments = [node for node_class in classes for node in node_class.body if isinstance(node, ast.Assign)]
     if any(_name_of(assignment.targets[0]) == "exercise" for assignment in assignments):
         return True
     has_subclass = any(_name_of(base) == "Node" for node_class in classes for base in node_class.bases)
     return has_subclass and re.search(r"\b(from|import) coreto\b", source) is not None  # a linked list has a Node too
+
+
+def inherits_node(source: str, helper_sources: list[str]) -> bool:
+    """Whether a file defines a class that descends from `Node` through its helpers."""
+    if not any(map(may_have_node, helper_sources)):
+        return False
+    own_links = list(_inheritance_links(source))
+    links = own_links + [link for helper in helper_sources for link in _inheritance_links(helper)]
+    node_names = {"Node"}
+    while new_names := {name for name, base, _is_class in links if base in node_names} - node_names:
+        node_names |= new_names
+    return any(is_class and base in node_names for _name, base, is_class in own_links)
+
+
+def _inheritance_links(source: str) -> Iterator[tuple[str, str | None, bool]]:
+    """Yield `(name, base, is_class)` for each `class name(base)` and each `import base as name`."""
+    tree = parse_or_none(source)
+    for node in ast.walk(tree) if tree else ():
+        if isinstance(node, ast.ClassDef):
+            yield from ((node.name, _name_of(base), True) for base in node.bases)
+        elif isinstance(node, ast.alias) and node.asname:
+            yield node.asname, node.name, False
+
+
+def declared_exercise(source: str) -> str | None:
+    """Return the name in `exercise = "…"`. This works despite syntax errors."""
+    names = re.findall(r"""^[ \t]+exercise\b[^=\n]*=[ \t]*["']([\w-]+)["']""", source, re.MULTILINE)
+    return names[-1] if names else None

@@ -7,8 +7,9 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
+from coreto.exercises.student_code.source_clues import parse_or_none
 from coreto.texts import _
-from coreto.texts.user_text import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, as_typed, read_file
 
 FILE_BYTES_MAX = 200_000
 NOTEBOOK_BYTES_MAX = 20_000_000
@@ -38,6 +39,13 @@ def other_language_sentence(paths: Iterable[Path]) -> str | None:
 
 def read_source(path: Path) -> str:
     """Raise `OSError` or `UnreadableError` if the file cannot be read."""
+    source = _read_code(path)
+    # Code pasted from a web page has no-break spaces. In a file that parses, they are in strings and may be intended.
+    cleaned = as_typed(source)
+    return source if cleaned == source or parse_or_none(source) else cleaned
+
+
+def _read_code(path: Path) -> str:
     if not path.name.lower().endswith(NOTEBOOK_ENDING):
         return read_file(path, FILE_BYTES_MAX, fallback_encoding="cp1252")
     source = _code_of(read_file(path, NOTEBOOK_BYTES_MAX, fallback_encoding="cp1252"))

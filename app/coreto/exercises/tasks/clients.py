@@ -180,7 +180,7 @@ class Clients:
         script: object = client.script
         line = None
         while isinstance(script, GeneratorType) and script.gi_frame is not None:
-            line, script = script.gi_frame.f_lineno, script.gi_yieldfrom
+            line, script = self._file.sources.line_of_frame(script.gi_frame), script.gi_yieldfrom
         self._file.reject(problem, line)
 
 

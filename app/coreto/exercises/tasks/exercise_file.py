@@ -13,11 +13,20 @@ from dataclasses import FrozenInstanceError
 from pathlib import Path
 from typing import NamedTuple, NoReturn
 
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+    SourceMap,
+    code_at,
+    locate,
+)
+from coreto.exercises.student_code.helper_files import find_helpers
 from coreto.exercises.trace import Failure, FailureError, Report
 from coreto.exercises.variables import describe
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
+MODULE_NAME = "__exercise__"
 EXERCISE_MISTAKE = "exercise-mistake"
 FORMS = {
     "NAME": 'NAME = "two-phase-commit"',
@@ -36,10 +45,21 @@ class ExerciseFile(NamedTuple):
 
     path: Path
     source: str
+    library: Helpers = NO_HELPERS
+    """The modules that the task imports from its folder. Solutions may import them too."""
+
+    def with_library(self) -> ExerciseFile:
+        """Read the library from the disk."""
+        helpers = find_helpers(self.path, self.source)
+        return self._replace(library={name: helper._replace(is_library=True) for name, helper in helpers.items()})
+
+    @property
+    def sources(self) -> SourceMap:
+        return SourceMap(self.path, self.library)
 
     @property
     def file_name(self) -> str:
-        """The name in stack frames; see `Monitor.file_name`."""
+        """The name in stack frames; see `SourceMap.file_name`."""
         return str(self.path.absolute())
 
     @property
@@ -61,9 +81,10 @@ class ExerciseFile(NamedTuple):
         return [number for number, line in lines if f'"{value}"' in line.replace("'", '"')]
 
     def mistake(self, problem: str, line: int | None) -> Failure:
+        location = locate(line or 1, self.path, self.source)
         sentence = _(
             "{place}: the exercise has a mistake, which counts against no solution. {problem}",
-            place=f"{self.path}:{line or 1}",
+            place=f"{location.path}:{location.number}",
             problem=problem,
         )
         return Failure(EXERCISE_MISTAKE, sentence)
@@ -87,15 +108,14 @@ class ExerciseFile(NamedTuple):
         try:
             return function(*arguments)
         except (Exception, SystemExit) as error:
-            frames = traceback.walk_tb(error.__traceback__)
-            lines = [line for frame, line in frames if frame.f_code.co_filename == self.file_name]
+            line = self.sources.line_of_error(error)
             text = excerpt(traceback.format_exception_only(error)[-1].strip(), SENTENCE_CHARACTERS_MAX)
             if advice := _advice(error, report):
                 text = f"{text.rstrip('.')}. {advice}"
-            if not lines:
+            if line is None:
                 self.reject(text, line=None)
-            code = excerpt(self.source.split("\n")[lines[-1] - 1].strip(), SENTENCE_CHARACTERS_MAX)
-            self.reject(f"`{code}`: {text}", lines[-1])
+            code = excerpt(code_at(line, self.source), SENTENCE_CHARACTERS_MAX)
+            self.reject(f"`{code}`: {text}", line)
 
 
 def _advice(error: BaseException, report: Report | None) -> str:

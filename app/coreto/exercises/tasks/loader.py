@@ -6,24 +6,30 @@ Loading a file runs its code, so only a worker may do it. A mistake in the file 
 from __future__ import annotations
 
 import ast
+import builtins
 import inspect
 import re
 import sys
 import warnings
-from types import ModuleType
+from pathlib import Path
+from types import CodeType, ModuleType
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, Level
 from coreto.exercises.judges.from_file import FileJudge
 from coreto.exercises.judges.report_types import REPORT_TYPES, is_report_type
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.planning.strikes import StrikeSource, draw_strikes
+from coreto.exercises.source_map import (
+    Helper,
+)
+from coreto.exercises.student_code.helper_files import import_statements
 from coreto.exercises.student_code.imports import STANDARD_MODULES
+from coreto.exercises.student_code.module_loader import ModuleLoader
 from coreto.exercises.student_code.shared_state import Snapshot
-from coreto.exercises.tasks.exercise_file import FORMS, ExerciseFile
+from coreto.exercises.tasks.exercise_file import FORMS, MODULE_NAME, ExerciseFile
 from coreto.exercises.tasks.levels import parse_levels
 from coreto.texts import _
 
-MODULE_NAME = "__exercise__"
 AIMED_RUNS = (draw_strikes,) * 2
 """The aimed runs of each seed, in a level with faults."""
 _PARAMETER_COUNTS = {"requests": 2, "check_report": 2, "check_end": 1}
@@ -33,7 +39,7 @@ _NAME = re.compile(r"\w[\w-]{0,39}")
 def load_exercise(origin: str | ExerciseFile) -> Exercise:
     if isinstance(origin, str):
         return EXERCISES[origin]
-    module = _execute(origin)
+    module, *library = _execute(origin)
     for name, form in FORMS.items():
         if not hasattr(module, name):
             origin.reject(_("It lacks `{form}`.", form=form), line=None)
@@ -43,7 +49,8 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
     attributes = {
         "file": origin,
         "module": module,
-        "global_state": Snapshot(module),
+        "global_state": Snapshot(module, *library),
+        "may_skip_idling": not _may_read_messages(origin),
         "report_forms": _report_forms(origin, module.REPORTS),
     }
     return Exercise(
@@ -57,30 +64,59 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
     )
 
 
-def _execute(file: ExerciseFile) -> ModuleType:
+def _may_read_messages(file: ExerciseFile) -> bool:
+    sources = [file.source, *(helper.source for helper in file.library.values())]
+    return any(re.search(r"""[."']messages\b""", source) for source in sources)
+
+
+def _execute(file: ExerciseFile) -> list[ModuleType]:
+    """Return the task's module, followed by its own copies of the library's modules."""
+    task_code = _compile(file, file.path, file.source)
+    library_code = {helper: _compile(file, helper.path, helper.source) for helper in file.library.values()}
+
+    def execute_helper(helper_module: ModuleType, helper: Helper) -> None:
+        vars(helper_module).update(__builtins__=own_builtins, __file__=str(helper.path.absolute()))
+        exec(library_code[helper], vars(helper_module))
+
+    module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # `dataclasses` looks for it there
+    loader = ModuleLoader(module, file.sources, execute_helper, __import__)
+    own_builtins = vars(module)["__builtins__"] = vars(builtins) | {"__import__": loader.import_module}
+    file.call(exec, task_code, vars(module))
+    return [module, *loader.loaded_helpers]
+
+
+def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:
+    file_name = file.sources.file_name(path)
     try:
         with warnings.catch_warnings(action="ignore"):
-            tree = ast.parse(file.source)
-            code = compile(tree, file.file_name, "exec", dont_inherit=True)
+            tree = ast.parse(source)
+            code = compile(tree, file_name, "exec", dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
         reason = error.msg if isinstance(error, SyntaxError) else error
         version = "{}.{}".format(*sys.version_info)
         problem = _("Python {version} cannot read this: {reason}", version=version, reason=reason)
-        file.reject(problem, getattr(error, "lineno", None))
-    _check_imports(file, tree)
-    module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # `dataclasses` looks for it there
-    file.call(exec, code, vars(module))
-    return module
+        file.reject(problem, file.sources.line(file_name, getattr(error, "lineno", None) or 1))
+    _check_imports(file, file_name, tree)
+    return code
 
 
-def _check_imports(file: ExerciseFile, tree: ast.Module) -> None:
+def _check_imports(file: ExerciseFile, file_name: str, tree: ast.Module) -> None:
     """The teacher's Python may have modules that her students' packaged program lacks."""
-    for node in ast.walk(tree):
-        if not isinstance(node, ast.Import | ast.ImportFrom):
+    allowed = {*STANDARD_MODULES, *(name.partition(".")[0] for name in file.library)}
+    if file_name != file.file_name:  # a library may extend `Node`
+        allowed.add("coreto")
+    for node in import_statements(tree):
+        if isinstance(node, ast.ImportFrom) and node.level:
             continue
-        names = [alias.name for alias in node.names] if isinstance(node, ast.Import) else [node.module or ""]
-        if any(name.partition(".")[0] not in STANDARD_MODULES for name in names):
-            file.reject(_("It may import only: {modules}.", modules=", ".join(STANDARD_MODULES[1:])), node.lineno)
+        for name in [alias.name for alias in node.names] if isinstance(node, ast.Import) else [node.module or ""]:
+            if name.partition(".")[0] not in allowed:
+                problem = _(
+                    "It imports {name}, which is not in its folder. Apart from files there, it may import only: "
+                    "{modules}.",
+                    name=name,
+                    modules=", ".join(STANDARD_MODULES[1:]),
+                )
+                file.reject(problem, file.sources.line(file_name, node.lineno))
 
 
 def _check_functions(file: ExerciseFile, module: ModuleType) -> None:

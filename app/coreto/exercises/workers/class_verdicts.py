@@ -12,6 +12,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.exercises.explaining.explanation import Explanation
+from coreto.exercises.shrinking import FailedRun
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+)
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.workers.limits import TOO_SLOW, Limits
@@ -36,6 +42,10 @@ class HandIn(NamedTuple):
     source: str
     problem: str = ""
     """Why it cannot be read, if it cannot."""
+    helpers: Helpers = NO_HELPERS
+
+    def explain(self, failure: Failure, failed_run: FailedRun | None = None) -> str:
+        return Explanation(Path(self.name), self.source, failure, failed_run).text()
 
 
 class Assignment(NamedTuple):
@@ -45,6 +55,7 @@ class Assignment(NamedTuple):
     exercise: str | None = None
     level: int | None = None
     exercise_file: ExerciseFile | None = None
+    wants_explanations: bool = False
 
 
 @dataclass
@@ -62,6 +73,8 @@ class FileVerdict:
     messages: float | None = None
     """The average number of messages that the nodes send in a run of level 1, if that level has passed."""
     warnings: list[str] = field(default_factory=list)
+    explanation: str = ""
+    """The failure in full, for an autograder."""
 
     @property
     def result(self) -> str:
@@ -70,43 +83,63 @@ class FileVerdict:
         return "no verdict" if self.failure.rule in (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, EXERCISE_MISTAKE) else "failed"
 
 
+def unattended_limits(seeds: range) -> Limits:
+    """Return limits under which every search ends, for when nobody is there to press Ctrl-C."""
+    seed_count = max(seeds.stop - seeds.start, SEEDS_MIN)
+    return Limits(total_seconds=SECONDS_PER_SEED * seed_count, total_steps=STEPS_PER_SEED * seed_count)
+
+
 def judge_class(
-    hand_ins: Sequence[HandIn], assignment: Assignment, jobs: int, on_verdict: Callable[[FileVerdict], None]
+    hand_ins: Sequence[HandIn],
+    assignment: Assignment,
+    jobs: int,
+    on_verdict: Callable[[FileVerdict], None],
+    on_progress: Callable[[list[FileVerdict]], None] | None = None,
 ) -> list[FileVerdict]:
-    """Return the verdicts in the order of the files."""
-    seed_count = max(assignment.seeds.stop - assignment.seeds.start, SEEDS_MIN)
-    limits = Limits(total_seconds=SECONDS_PER_SEED * seed_count, total_steps=STEPS_PER_SEED * seed_count)
+    """Return the verdicts in the order of the files. `on_progress` gets them all, unfinished, after each level."""
+    limits = unattended_limits(assignment.seeds)
+    verdicts = [FileVerdict(hand_in.name) for hand_in in hand_ins]
     futures: list[Future[FileVerdict]] = []
     # At Ctrl-C, `cancellations` exits first and kills the child processes. Otherwise `threads` would wait for them.
     with ThreadPoolExecutor(jobs, "class") as threads, ExitStack() as cancellations:
-        for hand_in in hand_ins:
-            pool = WorkerPool(Path(hand_in.name), hand_in.source, limits=limits, exercise_file=assignment.exercise_file)
+        for hand_in, verdict in zip(hand_ins, verdicts, strict=True):
+            pool = WorkerPool(
+                Path(hand_in.name),
+                hand_in.source,
+                limits=limits,
+                exercise_file=assignment.exercise_file,
+                helpers=hand_in.helpers,
+            )
             cancellations.callback(pool.cancel)
-            futures.append(threads.submit(_judge_file, hand_in, assignment, pool))
+            futures.append(threads.submit(_judge_file, hand_in, verdict, assignment, pool))
         running = set(futures)
+        passed_count = 0
         while running:
             done, running = wait(running, WAKE_SECONDS, FIRST_COMPLETED)
             for future in done:
                 on_verdict(future.result())
+            previous_count, passed_count = passed_count, sum(len(verdict.passed_levels) for verdict in verdicts)
+            if on_progress and (done or passed_count > previous_count):
+                on_progress(verdicts)
     return [future.result() for future in futures]
 
 
-def _judge_file(hand_in: HandIn, assignment: Assignment, pool: WorkerPool) -> FileVerdict:
-    verdict = FileVerdict(hand_in.name)
+def _judge_file(hand_in: HandIn, verdict: FileVerdict, assignment: Assignment, pool: WorkerPool) -> FileVerdict:
     with pool:
         try:
             if hand_in.problem:
                 raise FailureError(Failure(NOT_JUDGED, hand_in.problem))
-            _test_levels(verdict, assignment, pool)
+            _test_levels(hand_in, verdict, assignment, pool)
         except FailureError as error:
             verdict.failure = error.failure
+            verdict.explanation = verdict.explanation or hand_in.explain(error.failure)
         except OSError as error:  # the student's code has broken its worker, or none could start
             reason = str(error).strip().rpartition("\n")[2]
             verdict.failure = Failure(NOT_JUDGED, _("Coreto could not run this file: {reason}", reason=reason))
     return verdict
 
 
-def _test_levels(verdict: FileVerdict, assignment: Assignment, pool: WorkerPool) -> None:
+def _test_levels(hand_in: HandIn, verdict: FileVerdict, assignment: Assignment, pool: WorkerPool) -> None:
     exercise = pool.exercise
     verdict.exercise = exercise.name
     if assignment.exercise not in (None, exercise.name):
@@ -122,6 +155,9 @@ def _test_levels(verdict: FileVerdict, assignment: Assignment, pool: WorkerPool)
             verdict.failed_level = level
             verdict.failed_seed = failed_run.schedule.seed
             failure = failed_run.failure
+            if assignment.wants_explanations:
+                heading = _("{level}: seed {seed} fails", level=exercise.level_heading(level), seed=verdict.failed_seed)
+                verdict.explanation = f"{heading}\n\n{hand_in.explain(failure, failed_run)}"
             if named_reports := [report for report in failure.reports if report]:
                 failure = failure._replace(line=named_reports[-1].line)
             raise FailureError(failure._replace(evidence=(), reports=()))

@@ -28,10 +28,13 @@ from types import FrameType
 from typing import IO, NamedTuple, NoReturn
 
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.source_map import (
+    SourceMap,
+)
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.source_clues import line_of_loop
-from coreto.exercises.tasks.exercise_file import ExerciseFile
-from coreto.exercises.trace import Failure, Step
+from coreto.exercises.tasks.exercise_file import MODULE_NAME, ExerciseFile
+from coreto.exercises.trace import Failure, Send, Step, Store
 from coreto.exercises.workers.process_memory import limit_memory, peak_memory
 from coreto.texts import _
 
@@ -50,6 +53,8 @@ WAITING_SECONDS_MAX = 180
 is set, as it is when a whole class is judged."""
 EXERCISE_RUN_SECONDS = 30
 """Processor time for all calls of a teacher's code in one run. Each call has the limit of a handler."""
+RECORD_BYTES = 250
+"""Roughly what the record of a run needs for each step and each action, without its payload."""
 QUIT_STATUS = 130
 """The exit status of a worker that ends without a result, for example after `q` in the debugger."""
 TOO_SLOW = "too-slow"
@@ -82,6 +87,14 @@ class Limits(NamedTuple):
         )
         return Failure("memory", sentence, line=line)
 
+    def record_failure(self) -> Failure:
+        sentence = _(
+            "No verdict: this run has more traffic than Coreto can record in {size} MiB. Send fewer or smaller "
+            "messages.",
+            size=self.memory_mib,
+        )
+        return Failure(TOO_SLOW, sentence)
+
     def total_failure(self) -> Failure:
         sentence = _(
             "No verdict after {seconds} s of processor time. Test this file alone.", seconds=f"{self.total_seconds:g}"
@@ -110,9 +123,10 @@ class Watchdog(Monitor):
         limits: Limits,
         report: Callable[[Failure], None],
         exercise_file: ExerciseFile | None = None,
+        sources: SourceMap | None = None,
     ) -> None:
         """`report` gets the failure just before the process ends."""
-        super().__init__(path)
+        super().__init__(path, sources)
         self._source = source
         self._limits = limits
         self._report = report
@@ -164,19 +178,26 @@ class Watchdog(Monitor):
 
     def note_error(self, error: BaseException | None) -> None:
         if isinstance(error, MemoryError):
-            self._end(self._limits.memory_failure(self.line_of(error)))
+            self._end(self._memory_failure(self.line_of(error)))
 
     @contextmanager
     def resting(self) -> Iterator[None]:
-        self._is_resting = True
+        was_resting, self._is_resting = self._is_resting, True
+        self._reset_backstop()
         try:
             yield
         finally:
             self._restart_count(self.step)
-            self._is_resting = False
+            self._is_resting = was_resting
 
     def quit(self) -> NoReturn:
         os._exit(QUIT_STATUS)
+
+    def _memory_failure(self, line: int | None) -> Failure:
+        """Blame the student's line, unless Coreto's own record of the run takes much of the memory."""
+        if _recorded_bytes(self.steps) > self._limits.memory_mib * MIB / 3:
+            return self._limits.record_failure()
+        return self._limits.memory_failure(line)
 
     def _watch(self) -> None:
         while self._is_parent_alive():
@@ -200,7 +221,7 @@ class Watchdog(Monitor):
             self._sample_exercise(self._exercise_file, innermost_frame)
         frames = self.frames_in(innermost_frame)
         if frames and memory > self._limits.memory_mib * MIB:
-            self._end(self._limits.memory_failure(frames[0].f_lineno))
+            self._end(self._memory_failure(self.sources.line_of_frame(frames[0])))
         if time.process_time() > self._limits.total_seconds:
             self._end(self._limits.total_failure())
         if math.isfinite(self._limits.total_seconds) and self._sample_count * SAMPLE_SECONDS > WAITING_SECONDS_MAX:
@@ -216,10 +237,12 @@ class Watchdog(Monitor):
         """End the process if the teacher's code is running, and has exceeded a limit."""
         previous_time, self._sampled_at = self._sampled_at, time.process_time()
         stack = traceback.walk_stack(innermost_frame)
-        frames = [frame for frame, _line in stack if frame.f_code.co_filename == file.file_name]
-        if not frames:
+        # The library's files also run as part of the solution, so the file name doesn't tell whose code this is.
+        frames = [frame for frame, _line in stack if str(frame.f_globals.get("__name__")).startswith(MODULE_NAME)]
+        frames = [frame for frame in frames if frame.f_code.co_filename in file.sources]
+        if not frames or self._is_resting:
             return
-        line = frames[0].f_lineno or frames[0].f_code.co_firstlineno
+        line = file.sources.line_of_frame(frames[0])
         if self._memory > self._limits.memory_mib * MIB:
             self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
         # Code that waits uses no processor time, but must reach the limit after `WAITING_SECONDS_MAX` too.
@@ -232,7 +255,11 @@ class Watchdog(Monitor):
         if self._exercise_seconds > EXERCISE_RUN_SECONDS:
             self._end(file.time_mistake(EXERCISE_RUN_SECONDS, line))
         if self._exercise_call_seconds > self._limits.handler_seconds:
-            self._end(file.time_mistake(self._limits.handler_seconds, line_of_loop(file.source, {line})))
+            self._end(
+                file.time_mistake(
+                    self._limits.handler_seconds, _loop_line(file.sources, file.source, frames[0], {frames[0].f_lineno})
+                )
+            )
 
     def _restart_count(self, step: Step | None) -> None:
         self._watched_step = step
@@ -253,10 +280,7 @@ class Watchdog(Monitor):
         self._lines_by_frame = {frame: earlier.get(frame, set()) | {frame.f_lineno} for frame in lasting_frames}
         if seconds > limit:
             frame, lines = next(iter(self._lines_by_frame.items()))
-            lines = set(filter(None, lines)) or {frame.f_code.co_firstlineno}  # the jump of a loop may have no line
-            # Python names the hidden argument of a comprehension's or generator expression's frame ".0".
-            is_comprehension = frame.f_code.co_varnames[:1] == (".0",)
-            self._end(self._limits.time_failure(min(lines) if is_comprehension else line_of_loop(self._source, lines)))
+            self._end(self._limits.time_failure(_loop_line(self.sources, self._source, frame, lines)))
 
     def _reset_backstop(self) -> None:
         seconds = self._limits.handler_seconds + BACKSTOP_SECONDS
@@ -273,6 +297,27 @@ class Watchdog(Monitor):
             # catching that exception, it is the real cause.
             self._report(self.refusal or failure)
             os._exit(1)
+
+
+def _loop_line(sources: SourceMap, main_source: str, frame: FrameType, lines: set[int]) -> int:
+    """Return the start of the loop around the lines at which this frame was sampled."""
+    code = frame.f_code
+    lines = set(filter(None, lines)) or {code.co_firstlineno}  # the jump of a loop may have no line
+    # Python names the hidden argument of a comprehension's or generator expression's frame ".0".
+    is_comprehension = code.co_varnames[:1] == (".0",)
+    number = min(lines) if is_comprehension else line_of_loop(sources.source_of(code.co_filename, main_source), lines)
+    return sources.line(code.co_filename, number)
+
+
+def _recorded_bytes(steps: list[Step]) -> int:
+    """Estimate the size of a record from a sample, because the run keeps growing meanwhile."""
+    sample = steps[:: len(steps) // 1000 + 1]
+    size = 0
+    for step in sample:
+        payloads = {action.packed for action in step.actions if isinstance(action, Send)}
+        payloads.update(*(action.packed_values.values() for action in step.actions if isinstance(action, Store)))
+        size += RECORD_BYTES * (1 + len(step.actions)) + sum(map(len, payloads))
+    return size * len(steps) // max(len(sample), 1)
 
 
 def _parent_probe() -> Callable[[], bool]:

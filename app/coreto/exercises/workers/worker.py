@@ -16,12 +16,19 @@ import pickle
 import signal
 import sys
 import traceback
+from contextlib import nullcontext
 from pathlib import Path
 from typing import IO, Any, NamedTuple, TextIO
 
 from coreto.exercises.engine.simulation import collect_garbage_less_often
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.search import Search
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+    SourceMap,
+)
+from coreto.exercises.student_code.debugging import has_debugger
 from coreto.exercises.student_code.solution import Solution
 from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.exercises.tasks.exercise_file import ExerciseFile
@@ -42,6 +49,7 @@ class Setup(NamedTuple):
     terminal_encoding: str | None = None
     """Set only for the worker in which her `print` and `breakpoint` work. The others have no terminal."""
     exercise_file: ExerciseFile | None = None
+    helpers: Helpers = NO_HELPERS
 
 
 class Refused(NamedTuple):
@@ -94,8 +102,16 @@ def _serve(tasks: IO[bytes], replies: IO[bytes]) -> None:
     def report_limit(failure: Failure) -> None:
         _reply(replies, Stopped(failure, watchdog.schedule, watchdog.call_count))
 
-    watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit, setup.exercise_file)
+    # An IDE's debugger attaches to child processes too. It should stop only in the replay, and for as long as it likes.
+    is_replay = setup.terminal_encoding is not None
+    sources = SourceMap(setup.path, setup.helpers, hides_from_debugger=has_debugger() and not is_replay)
+    watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit, setup.exercise_file, sources)
     watchdog.start(replies)
+    with watchdog.resting() if is_replay and has_debugger() else nullcontext():
+        _run_tasks(setup, watchdog, tasks, replies)
+
+
+def _run_tasks(setup: Setup, watchdog: Watchdog, tasks: IO[bytes], replies: IO[bytes]) -> None:
     search = None
     while True:
         method, arguments = pickle.load(tasks)

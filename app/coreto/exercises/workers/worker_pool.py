@@ -24,6 +24,10 @@ from coreto.exercises.catalogue import Exercise
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.search import REPEATED_SEEDS, Search, SeedResult, shortest_failure
 from coreto.exercises.shrinking import FailedRun
+from coreto.exercises.source_map import (
+    NO_HELPERS,
+    Helpers,
+)
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.trace import FailureError, Run
 from coreto.exercises.workers.limits import MIB, TOO_SLOW, Limits
@@ -67,8 +71,9 @@ class WorkerPool:
         jobs: int = 1,
         limits: Limits = DEFAULT_LIMITS,
         exercise_file: ExerciseFile | None = None,
+        helpers: Helpers = NO_HELPERS,
     ) -> None:
-        self._setup = Setup(path, source, limits, language(), exercise_file=exercise_file)
+        self._setup = Setup(path, source, limits, language(), exercise_file=exercise_file, helpers=helpers)
         self._jobs = jobs
         self._threads = ThreadPoolExecutor(jobs, "exercise")
         """Each task occupies one of these threads, which passes it to a worker and waits for the result."""

@@ -22,6 +22,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from coreto.exercises.source_map import (
+    HIDDEN_SUFFIX,
+    SourceMap,
+)
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.workers.limits import QUIT_STATUS
 from coreto.exercises.workers.worker import REPLY_MARK, Crashed, Refused, Setup, Stopped, read_reply
@@ -108,21 +112,24 @@ class WorkerProcess:
             has_timed_out = status == -signal.SIGPROF
         limits, file = self._setup.limits, self._setup.exercise_file
         sentence = _("Python ended with status {status} while it ran your code.", status=status)
-        if file is not None and (line := _line_in_stack(file.path, output)):
+        if file is not None and (line := _line_in_stack(SourceMap(file.path), output)):
             return Stopped(
                 file.time_mistake(limits.handler_seconds, line) if has_timed_out else file.mistake(sentence, line)
             )
-        line = _line_in_stack(self._setup.path, output)
+        line = _line_in_stack(SourceMap(self._setup.path, self._setup.helpers), output)
         if has_timed_out:
             return Stopped(limits.time_failure(line))
         return Stopped(Failure(PYTHON_ENDED, sentence, line=line))
 
 
-def _line_in_stack(path: Path, output: str) -> int | None:
+def _line_in_stack(sources: SourceMap, output: str) -> int | None:
     """`faulthandler` prints the stack, innermost frame first, if Python crashes or the timer of `limits` expires."""
-    file_name = str(path.absolute()).encode("ascii", "backslashreplace").decode()
-    frame = re.search(rf'File "{re.escape(file_name)}", line (\d+)', output)
-    return int(frame[1]) if frame else None
+    file_names = map(sources.file_name, [sources.path, *(helper.path for helper in sources.helpers.values())])
+    by_printed_name = {name.encode("ascii", "backslashreplace").decode(): name for name in file_names}
+    for printed_name, number in re.findall(r'File "(.*)", line (\d+)', output):
+        if file_name := by_printed_name.get(printed_name.removesuffix(HIDDEN_SUFFIX)):
+            return sources.line(file_name, int(number))
+    return None
 
 
 def _start(tasks: int, terminal: int | None) -> subprocess.Popen[bytes]:

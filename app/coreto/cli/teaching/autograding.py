@@ -1,0 +1,99 @@
+"""`coreto simulate --junit FILE --gradescope FILE`: writes one result, worth one point, for each level."""
+
+from __future__ import annotations
+
+import argparse
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from coreto.cli.statuses import USAGE, CommandError
+from coreto.exercises.catalogue import EXERCISES, name_in
+from coreto.exercises.student_code.source_files import NOTEBOOK_ENDING, PYTHON_ENDINGS
+from coreto.exercises.trace import Failure
+from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
+from coreto.texts import _
+from coreto.texts.user_text import reason_of, with_home
+from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
+
+
+class ResultFiles:
+    """The files are rewritten as results arrive, so they are valid even if an autograder kills the command."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.due = EXERCISES.get(name_in(options.due_exercise or ""))
+        self._junit = _output_path("--junit", options.levels_junit)
+        self._gradescope = _output_path("--gradescope", options.levels_gradescope)
+        self.paths = [path for path in (self._junit, self._gradescope) if path]
+        self._name = ", ".join(options.files)
+        self._level = options.level
+        self._started = time.monotonic()
+        self._has_results = False
+
+    @contextmanager
+    def recording_errors(self) -> Iterator[None]:
+        """Replace any stale results at once. If the command ends without new ones, write the reason."""
+        self.write([FileVerdict(self._name)])
+        try:
+            yield
+        except CommandError as error:
+            if not self._has_results:
+                self.write([FileVerdict(self._name, failure=Failure(NOT_JUDGED, str(error)))])
+            raise
+
+    def write(self, verdicts: Sequence[FileVerdict]) -> None:
+        """Gradescope's file gets the first verdict."""
+        self._has_results = any(verdict.failure or verdict.passed_levels for verdict in verdicts)
+        suites = [Suite(verdict.name, "", list(self._cases(verdict))) for verdict in verdicts]
+        if len(suites) == 1:
+            suites = [suites[0]._replace(seconds=round(time.monotonic() - self._started, 1))]
+        if self._junit:
+            _write(self._junit, junit_xml(suites))
+        if self._gradescope:
+            # A level after a failed one scores 0. In `coreto check`, the teacher would have to decide it.
+            cases = [
+                case._replace(result="wrong") if case.result == "not reached" else case for case in suites[0].cases
+            ]
+            weights = {case.number: 1.0 for case in cases}
+            warning = _("This score is incomplete: not every level got a verdict. Review this submission.")
+            _write(self._gradescope, gradescope_json(suites[0]._replace(cases=cases), weights, warning))
+
+    def _cases(self, verdict: FileVerdict) -> Iterator[Case]:
+        failure = verdict.failure
+        for number, title in self._level_titles(verdict).items():
+            if number in verdict.passed_levels:
+                yield Case(str(number), title, "ok")
+            elif failure is None or verdict.result == "no verdict":
+                cause = failure.sentence if failure else _("Not judged, because the command was interrupted.")
+                yield Case(str(number), title, "no verdict", cause, cause)
+            elif verdict.failed_level in (None, number):
+                yield Case(str(number), title, "wrong", failure.sentence, verdict.explanation or failure.sentence)
+            else:
+                cause = _("Not tested, because level {number} failed.", number=verdict.failed_level)
+                yield Case(str(number), title, "not reached", cause, cause)
+
+    def _level_titles(self, verdict: FileVerdict) -> dict[int, str]:
+        titles = {}
+        if exercise := self.due or EXERCISES.get(verdict.exercise or ""):
+            numbers = [number for number in exercise.level_numbers() if self._level in (None, number)]
+            titles = {number: exercise.level_title(number) for number in numbers}
+        return titles or {1: _("exercise")}
+
+
+def _output_path(flag: str, value: str | None) -> Path | None:
+    if value is None:
+        return None
+    # In `--junit ana.py bia.py`, the flag would otherwise overwrite a solution.
+    if value.lower().endswith((*PYTHON_ENDINGS, NOTEBOOK_ENDING, ".zip")):
+        raise CommandError(
+            _("{flag} would overwrite {file}. Name a file for the results.", flag=flag, file=value), USAGE
+        )
+    return Path(with_home(value))
+
+
+def _write(path: Path, text: str) -> None:
+    try:
+        path.write_text(text, "utf-8", "replace", newline="")
+    except OSError as error:
+        raise CommandError(_("I can't write {file}: {reason}.", file=path, reason=reason_of(error)), USAGE) from None

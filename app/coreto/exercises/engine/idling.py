@@ -1,0 +1,78 @@
+"""Skips the ticks in which the nodes would only repeat their heartbeats, such as the 10 s before a final read.
+
+The nodes are *idle* once the faults are over and, for longer than their longest timer, none has changed its memory or
+disk, reported anything or sent a new kind of message. Their timers and messages are then postponed until the next
+request. A node could only notice by reading its clock, so nothing is skipped once any node has done that.
+
+Idle nodes may still be making random choices, so this is a heuristic. `search` therefore confirms each failure without
+it, and always runs some seeds in full.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from heapq import heapify
+
+from coreto.exercises.engine.flood import TICK_SECONDS
+from coreto.exercises.trace import Report, Send, Step
+from coreto.simulator.virtual_time import Scheduler
+
+IDLE_SECONDS_MIN = 0.5
+STEPS_PER_TICK_MIN = 4
+"""With less traffic, simulating a tick is cheaper than comparing the nodes' states."""
+
+
+class PausableScheduler(Scheduler):
+    """Can postpone some actions while time goes on for the others."""
+
+    def postpone(self, functions: Collection[object], seconds: float) -> bool:
+        """Delay each `partial` of these functions. If any other action is due meanwhile, only return False."""
+        queue = []
+        for time, order, action in self._queue:
+            if getattr(action, "func", None) in functions:
+                queue.append((time + seconds, order, action))
+            elif time > self.now + seconds:
+                queue.append((time, order, action))
+            else:
+                return False
+        heapify(queue)
+        self._queue = queue
+        return True
+
+
+class IdleDetector:
+    """`read_states` returns a comparable state for each node, or None for a node whose state is unknown."""
+
+    def __init__(self, read_states: Callable[[], list[object]]) -> None:
+        self._read_states = read_states
+        self._states: list[object] | None = None
+        self._messages: set[tuple[int, int, bytes]] = set()
+        self._step_counts: list[int] = []
+        """For each tick since the last change."""
+
+    @property
+    def steps_per_tick(self) -> float:
+        return sum(self._step_counts) / len(self._step_counts)
+
+    def is_idle(self, longest_timer: float) -> bool:
+        seconds = len(self._step_counts) * TICK_SECONDS
+        return seconds >= IDLE_SECONDS_MIN and seconds > longest_timer
+
+    def observe_tick(self, steps: list[Step]) -> None:
+        message_count = len(self._messages)
+        has_outside_contact = False
+        for step in steps:
+            has_outside_contact |= step.cause is None
+            for action in step.actions:
+                if type(action) is Send:
+                    self._messages.add((step.node, action.receiver, action.packed))
+                elif type(action) is Report:
+                    has_outside_contact = True
+        if has_outside_contact or len(steps) < STEPS_PER_TICK_MIN:
+            self._states, self._step_counts = None, []
+            return
+        previous_states, self._states = self._states, self._read_states()
+        if self._states == previous_states and None not in self._states and len(self._messages) == message_count:
+            self._step_counts.append(len(steps))
+        else:
+            self._step_counts = []

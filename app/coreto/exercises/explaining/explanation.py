@@ -1,0 +1,66 @@
+"""Assembles the explanation of a failure, for the terminal, `assert_passes` and the autograder files."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, long_timer_hints, notes, tell, tell_story
+from coreto.exercises.explaining.drawing import draw, draw_story
+from coreto.exercises.explaining.story import story_of
+from coreto.exercises.shrinking import FailedRun
+from coreto.exercises.source_map import locate
+from coreto.exercises.trace import Failure
+from coreto.output.line_wrapping import wrap_text
+from coreto.texts.user_text import excerpt
+
+SOURCE_CHARACTERS_MAX = 200
+"""Maximum characters that are quoted from a line of the solution."""
+TEXT_COLUMNS = 100
+
+
+class Explanation:
+    """Without a failed run, as after a syntax error, it has only a place and a sentence."""
+
+    def __init__(self, path: Path, source: str, failure: Failure, failed_run: FailedRun | None = None) -> None:
+        self.failure = failure
+        self.location = None if failure.line is None else locate(failure.line, path, source)
+        self.steps: list[ToldStep] = []
+        self.story: list[ToldEvent] = []
+        self.notes: list[str] = []
+        self.hints: list[str] = []
+        """Likely causes, which are shown with the failure's sentence."""
+        self._path = path
+        if failed_run is not None and (run := failed_run.run).steps:
+            story = story_of(run, source)
+            self.story = tell_story(run, story)
+            self.steps = tell(run, failed_run.schedule.node_count, story)
+            self.notes = notes(run)
+            self.hints = long_timer_hints(run)
+
+    def place(self) -> list[str]:
+        """Return the file and line in the form that editors turn into a link, and the text of that line."""
+        if self.location is None:
+            return [] if self.steps else [f"{self._path}:"]
+        path, number, code = self.location
+        return [f"{path}:{number}: {excerpt(code, SOURCE_CHARACTERS_MAX)}"]
+
+    def verdict_lines(self, columns: int) -> list[str]:
+        return [*self.place(), *_wrapped([self.failure.sentence, *self.hints], columns)]
+
+    def diagram_lines(self, columns: int) -> list[str]:
+        return list(draw(self.steps, columns, self.story))
+
+    def note_lines(self, columns: int) -> list[str]:
+        return _wrapped(self.notes, columns)
+
+    def story_lines(self, columns: int) -> list[str]:
+        return list(draw_story(self.story, columns))
+
+    def text(self) -> str:
+        parts = [self.verdict_lines(0)]
+        parts += [lines(TEXT_COLUMNS) for lines in (self.diagram_lines, self.note_lines, self.story_lines)]
+        return "\n\n".join("\n".join(part) for part in parts if part)
+
+
+def _wrapped(sentences: list[str], columns: int) -> list[str]:
+    return [line for sentence in sentences for line in wrap_text(sentence, columns)]

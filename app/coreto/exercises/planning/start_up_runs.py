@@ -1,0 +1,35 @@
+"""Plans the runs of a task whose faults are timed by the solution's start-up, such as its first election.
+
+Most other faults come in the first 5 s. They tend to miss an election that is over before the first client starts, and
+to end before a slow solution has answered anything. These runs come last in a seed, so they don't change what the
+others draw. They check only safety, because a slow solution may also be slow to recover.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from random import Random
+
+from coreto.exercises.planning.schedule import LINK_FAULT_SECONDS_MAX, Crash, LinkFault, Schedule, forgetful_bridges
+
+SLOW_SECONDS_MIN, SLOW_SECONDS_MAX = 1.5, 10.0
+"""A solution starts slowly if its first report takes this long. A later one is probably a final read."""
+RECOVERY_SECONDS = 5.0
+BRIDGE_PERIOD = 3
+"""One seed in this many has a run `with_early_bridge`."""
+
+
+def with_later_faults(schedule: Schedule, seconds: float) -> Schedule:
+    faults = tuple(replace(fault, time=round(fault.time + seconds, 2)) for fault in schedule.faults)
+    return replace(schedule, faults=faults, stop_time=schedule.faults_end + seconds + RECOVERY_SECONDS)
+
+
+def with_early_bridge(schedule: Schedule, start: float) -> Schedule | None:
+    """Make two groups compete for the first vote of the only node between them, and restart that node in between."""
+    faults = forgetful_bridges(Random(f"{schedule.seed}/bridge"), schedule.nodes, start)
+    cuts = [replace(fault, duration=LINK_FAULT_SECONDS_MAX) for fault in faults if isinstance(fault, LinkFault)]
+    (crash,) = (fault for fault in faults if isinstance(fault, Crash))
+    if not cuts or crash.node in schedule.cluster.never_crash:
+        return None
+    cluster = schedule.cluster._replace(has_lossy_crashes=False)  # the vote must arrive
+    return replace(schedule, faults=(crash, *cuts), cluster=cluster, stop_time=start + LINK_FAULT_SECONDS_MAX)

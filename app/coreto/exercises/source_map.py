@@ -1,0 +1,130 @@
+"""Identifies a line in a program of several files: a main file, and the *helpers* that it imports.
+
+A line of the main file is a plain number. A helper's line is a `HelperLine`, which prints with its file name.
+"""
+
+from __future__ import annotations
+
+import traceback
+from collections.abc import Iterable, Mapping
+from itertools import groupby
+from pathlib import Path
+from types import FrameType
+from typing import NamedTuple
+
+_LINES_PER_FILE = 1_000_000
+"""More than fit in a file of the maximum size."""
+HIDDEN_SUFFIX = " (search)"
+"""Debuggers match breakpoints by file name, so they never stop in code that is compiled with this suffix."""
+
+
+class Helper(NamedTuple):
+    """A module from the solution's folder, or from the task's library."""
+
+    path: Path
+    source: str
+    problem: str = ""
+    """Why importing it fails, if it can't be read or belongs to someone else."""
+    is_library: bool = False
+
+    @property
+    def is_package(self) -> bool:
+        return self.path.name == "__init__.py"
+
+
+Helpers = Mapping[str, Helper]
+"""Keyed by module name, such as `util` or `raft.log`."""
+NO_HELPERS: Helpers = {}
+
+
+class HelperLine(int):
+    """Its integer value is unique across files, so traces can compare and count lines without knowing about files."""
+
+    path: Path
+    label: str
+    number: int
+    code: str
+
+    def __str__(self) -> str:
+        return f"{self.label}:{self.number}"
+
+
+class Location(NamedTuple):
+    """A line as an editor shows it."""
+
+    path: Path
+    number: int
+    code: str
+
+
+def locate(line: int, main_path: Path, main_source: str) -> Location:
+    if isinstance(line, HelperLine):
+        return Location(line.path, line.number, line.code)
+    return Location(main_path, line, code_at(line, main_source))
+
+
+def code_at(line: int, main_source: str) -> str:
+    if isinstance(line, HelperLine):
+        return line.code
+    return "".join(main_source.split("\n")[line - 1 : line]).strip()
+
+
+def format_lines(lines: Iterable[int]) -> str:
+    """Return text such as `12-14, util.py:3-5,9, 31`."""
+    parts = []
+    for label, group in groupby(lines, lambda line: line.label if isinstance(line, HelperLine) else ""):
+        ranges = _ranges(line % _LINES_PER_FILE for line in group)
+        parts += [f"{label}:{','.join(ranges)}"] if label else ranges
+    return ", ".join(parts)
+
+
+def _ranges(numbers: Iterable[int]) -> list[str]:
+    groups = groupby(enumerate(numbers), lambda pair: pair[1] - pair[0])
+    runs = [[number for _index, number in group] for _offset, group in groups]
+    return [f"{run[0]}-{run[-1]}" if run[1:] else str(run[0]) for run in runs]
+
+
+class SourceMap:
+    """Maps the file names in stack frames to a program's files."""
+
+    def __init__(self, path: Path, helpers: Helpers = NO_HELPERS, *, hides_from_debugger: bool = False) -> None:
+        self.path = path
+        self.helpers = helpers
+        self._suffix = HIDDEN_SUFFIX if hides_from_debugger else ""
+        self.main_file = self.file_name(path)
+        self._module_names = {self.file_name(helper.path): name for name, helper in helpers.items()}
+        self._lines: dict[tuple[str, int], HelperLine] = {}
+
+    def __contains__(self, file_name: str) -> bool:
+        return file_name == self.main_file or file_name in self._module_names
+
+    def file_name(self, path: Path) -> str:
+        """The name is absolute, because the packaged program would look for a relative one among its own files."""
+        return f"{path.absolute()}{self._suffix}"
+
+    def source_of(self, file_name: str, main_source: str) -> str:
+        return main_source if file_name == self.main_file else self.helpers[self._module_names[file_name]].source
+
+    def line_of_error(self, error: BaseException) -> int | None:
+        """Return the program's innermost line that an exception has passed."""
+        places = [(frame.f_code.co_filename, number) for frame, number in traceback.walk_tb(error.__traceback__)]
+        return next((self.line(file, number) for file, number in reversed(places) if number and file in self), None)
+
+    def line_of_frame(self, frame: FrameType) -> int:
+        # The jump at the end of a loop may have no line.
+        return self.line(frame.f_code.co_filename, frame.f_lineno or frame.f_code.co_firstlineno)
+
+    def line(self, file_name: str, number: int) -> int:
+        if file_name == self.main_file or file_name not in self._module_names:
+            return number
+        if (file_name, number) not in self._lines:
+            self._lines[file_name, number] = self._helper_line(self._module_names[file_name], number)
+        return self._lines[file_name, number]
+
+    def _helper_line(self, name: str, number: int) -> HelperLine:
+        helper = self.helpers[name]
+        file_number = list(self.helpers).index(name) + 1
+        line = HelperLine(file_number * _LINES_PER_FILE + number)
+        line.path, line.number, line.code = helper.path, number, code_at(number, helper.source)
+        line.label = name.replace(".", "/") + ("/__init__.py" if helper.is_package else ".py")
+        return line

@@ -1,0 +1,99 @@
+"""Imports a program's helper modules from their text.
+
+Python's own importer caches modules for the whole process. Here each program gets fresh ones, named as submodules of
+its main module (`__solution__.util`), so they never mix with a `util` that a test or the task has imported.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any
+
+from coreto.exercises.source_map import Helper, SourceMap
+from coreto.exercises.student_code.imports import UnavailableModuleError, is_reserved, missing_module
+
+
+def absolute_name(name: str, package: str, level: int) -> str:
+    """Resolve a relative import. The program's folder is the package "", and nothing is above it."""
+    if not level:
+        return name
+    parents = package.split(".") if package else []
+    kept_count = len(parents) - (level - 1)
+    if kept_count < 0:
+        return "." * level + name
+    return ".".join(filter(None, [*parents[:kept_count], name]))
+
+
+class ModuleLoader:
+    """`execute` runs a helper's code in a new module. `fallback` is the `__import__` for all other modules."""
+
+    def __init__(
+        self,
+        main: ModuleType,
+        sources: SourceMap,
+        execute: Callable[[ModuleType, Helper], None],
+        fallback: Callable[..., object],
+    ) -> None:
+        self._main = main
+        self._helpers = sources.helpers
+        self._execute = execute
+        self._fallback = fallback
+        self._modules = {"": ModuleType(main.__name__)}
+        # A folder is a package even without an `__init__.py`.
+        self._names = {name.rsplit(".", depth)[0] for name in self._helpers for depth in range(name.count(".") + 1)}
+        if sources.path.stem not in self._names and not is_reserved(sources.path.stem):
+            self._modules[sources.path.stem] = main  # a helper may import the main file
+        self._names.update(self._modules)
+
+    @property
+    def loaded_helpers(self) -> list[ModuleType]:
+        return [module for name, module in self._modules.items() if name and module is not self._main]
+
+    def import_module(
+        self,
+        name: str,
+        globals: Any = None,  # noqa: A002, ANN401 -- the signature of `__import__`
+        locals: Any = None,  # noqa: A002, ANN401 -- the same
+        fromlist: Any = (),  # noqa: ANN401 -- the same
+        level: int = 0,
+    ) -> object:
+        full_name = absolute_name(name, (globals or {}).get("__package__") or "", level)
+        top_name = full_name.partition(".")[0]
+        is_for_python = isinstance(fromlist, list)  # see `imports.import_function`
+        if is_for_python or (not level and top_name not in self._names):
+            return self._fallback(name, globals, locals, fromlist, level)
+        module = self._load(full_name)
+        for member in fromlist or ():
+            submodule = f"{full_name}.{member}".lstrip(".")
+            if submodule in self._names and not hasattr(module, member):
+                self._load(submodule)
+        return module if fromlist else self._modules[top_name]
+
+    def _load(self, name: str) -> ModuleType:
+        if name in self._modules:
+            return self._modules[name]
+        if name not in self._names:
+            raise missing_module(name)
+        parent_name, _dot, own_name = name.rpartition(".")
+        parent = self._load(parent_name)
+        if name not in self._modules:  # the parent's `__init__.py` may have imported it
+            setattr(parent, own_name, self._create(name))
+        return self._modules[name]
+
+    def _create(self, name: str) -> ModuleType:
+        helper = self._helpers.get(name)
+        if helper and helper.problem:
+            raise UnavailableModuleError(helper.problem, name=name)
+        module = ModuleType(f"{self._main.__name__}.{name}")
+        # Register it before it runs, for circular imports and for `dataclasses`.
+        self._modules[name] = sys.modules[module.__name__] = module
+        if helper:
+            module.__package__ = name if helper.is_package else name.rpartition(".")[0]
+            try:
+                self._execute(module, helper)
+            except BaseException:
+                del self._modules[name], sys.modules[module.__name__]
+                raise
+        return module

@@ -1,0 +1,67 @@
+"""Undoes what loading and running a solution changes in a process that isn't a disposable worker."""
+
+from __future__ import annotations
+
+import decimal
+import linecache
+import logging
+import random
+import sys
+import warnings
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any
+
+from coreto.exercises.node import Node
+
+
+@contextmanager
+def process_restored(module_names: Collection[str]) -> Iterator[None]:
+    """`module_names` are the entries of `sys.modules` to restore, with their submodules."""
+
+    def own_modules() -> dict[str, Any]:
+        return {name: module for name, module in list(sys.modules.items()) if name.partition(".")[0] in module_names}
+
+    def restore_modules(modules: dict[str, Any]) -> None:
+        for name in own_modules():
+            del sys.modules[name]
+        sys.modules.update(modules)
+
+    with ExitStack() as undo, decimal.localcontext(), warnings.catch_warnings(), _logging_as_in_a_new_process():
+        warnings.simplefilter("default")  # the caller's `-W error` must not change the verdict
+        undo.callback(restore_modules, own_modules())
+        undo.callback(linecache.cache.update, dict(linecache.cache))
+        undo.callback(linecache.cache.clear)
+        undo.callback(random.setstate, random.getstate())
+        undo.callback(sys.setrecursionlimit, sys.getrecursionlimit())
+        undo.callback(sys.path.__setitem__, slice(None), list(sys.path))
+        undo.callback(_restore_node_class, dict(vars(Node)))
+        yield
+
+
+def _restore_node_class(attributes: dict[str, object]) -> None:
+    for name in vars(Node).keys() - attributes.keys():
+        delattr(Node, name)
+    for name, value in attributes.items():
+        if vars(Node).get(name) is not value:
+            setattr(Node, name, value)
+
+
+@contextmanager
+def _logging_as_in_a_new_process() -> Iterator[None]:
+    """With the caller's handlers, `basicConfig` would do nothing, and pytest would keep the records of every seed."""
+    settings = {logger: (logger.handlers, logger.level, logger.propagate) for logger in _loggers()}
+    disabled_level = logging.root.manager.disable
+    for logger in settings:
+        logger.handlers = [] if logger is logging.root else list(logger.handlers)
+    try:
+        yield
+    finally:
+        for logger in _loggers():
+            logger.handlers, logger.level, logger.propagate = settings.get(logger, ([], logging.NOTSET, True))
+        logging.disable(disabled_level)  # also clears the loggers' cached levels
+
+
+def _loggers() -> list[logging.Logger]:
+    loggers = [logging.root, *logging.root.manager.loggerDict.values()]
+    return [logger for logger in loggers if isinstance(logger, logging.Logger)]

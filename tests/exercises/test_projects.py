@@ -1,0 +1,208 @@
+"""Solutions of several files, tested through `assert_passes`."""
+
+import bdb
+import linecache
+import logging
+import random
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from coreto import Node, assert_passes
+from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.source_files import read_source
+from coreto.exercises.workers.limits import Limits
+from coreto.exercises.workers.worker_pool import WorkerPool
+from coreto.texts import LANGUAGES
+from tests.exercises.attempts import source_with
+from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
+from tests.support.exercises import ROOT, solution_text
+
+SLOW_RETRY = {"second.py": STUDENT["second.py"] + "    retry_seconds = 150\n"}
+
+
+@pytest.fixture(autouse=True)
+def _lab(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CORETO_LANG", "en")
+    write_files(TEACHER, Path("teacher"))
+    write_files(STUDENT)
+
+
+def judge(files, seeds=range(4), **options):
+    write_files(files)
+    assert_passes("second.py", "teacher/task.py", seeds=seeds, **options)
+
+
+def explanation_of(files, **options):
+    with pytest.raises(AssertionError) as raised:
+        judge(files, **options)
+    return str(raised.value).replace("\\", "/")
+
+
+def helper(body, top=""):
+    return {"util/ids.py": f"{top}\ndef new_id():\n    {body}\n"}
+
+
+def test_second_part_imports_the_first_a_package_and_the_library(capsys):
+    judge({"links.py": "1 / 0", **helper("print('started')")}, seeds=0, level=1)
+    assert "[0.000 s, node 2] started" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("top", "body", "line", "words"),
+    [
+        ("", "1 / 0", 3, "ZeroDivisionError"),
+        ("", "if:", 3, "cannot read this"),
+        ("import time", "time.time()", 3, "self.now()"),
+        ("", "open('x')", 3, "no files"),
+        ("import task", "pass", 1, "cannot use task"),
+        ("from ... import x", "pass", 1, "cannot use"),
+        ("seen = []", "seen.append(1)", 1, "share the variable seen"),
+        ("import queue; jobs = queue.Queue()", "jobs.put(1)", 1, "share the variable jobs"),
+        ("import array; cells = array.array('i', [0])", "cells[0] = 1", 1, "share the variable cells"),
+        ("import queue", "queue.PriorityQueue().get()", 3, "wait forever"),
+    ],
+)
+def test_failure_in_a_helper_names_its_file_and_line(top, body, line, words):
+    text = explanation_of(helper(body, top))
+    assert f"util/ids.py:{line}: " in text
+    assert words in text
+
+
+def test_unseeded_randomness_in_a_helper_names_its_line():
+    files = helper("return random.Random().random()", "import random")
+    files["second.py"] = STUDENT["second.py"] + "        self.set_timer('oi', new_id())"
+    assert re.match(r"util/ids.py:3: .*\nTwo runs", explanation_of(files))
+
+
+def test_helper_imported_inside_a_handler_is_repeatable_and_shares_nothing():
+    late = {"util/late.py": "import random, second\nseen = [random.random()]"}
+    late["second.py"] = STUDENT["second.py"] + "        self.set_timer('oi', new_id())"
+    judge(late | helper("from . import late; return random.random()", "import random"))
+    assert "util/late.py:2: " in explanation_of(helper("import util.late as late; late.seen.append(1); return 1"))
+
+
+def test_uuids_are_distinct_and_follow_the_seed(capsys):
+    outputs = []
+    for seed in (0, 0, 1):
+        judge(helper("random.seed(1); print(uuid.uuid4(), uuid.uuid1())", "import random, uuid"), seed, level=1)
+        outputs.append(re.findall(r"\S{36}", capsys.readouterr().out))
+    assert outputs[0] == outputs[1]
+    assert len({*outputs[0], *outputs[2]}) == len(outputs[0] + outputs[2]) >= 12
+
+
+@pytest.mark.parametrize("line", ["1 / 0", "if:", "import numpy"])
+def test_broken_library_is_a_mistake_of_the_task(line):
+    with pytest.raises(ValueError, match=r"links.py:1: the exercise has a mistake"):
+        judge({"teacher/links.py": f"{line}\n{TEACHER['links.py']}"})
+
+
+def test_explanation_names_the_long_timer_and_the_lines_of_each_file():
+    text = explanation_of(SLOW_RETRY)
+    assert 'timer "oi", which was set to 150 s. Is the delay in line links.py:7' in text
+    assert "lines passed: first.py:5, links.py:6-7" in text
+    level, seed = map(int, re.search(r"level=(\d+), seeds=(\d+)", text).groups())
+    assert explanation_of({}, level=level, seeds=seed) == text
+
+
+def test_breakpoint_stops_only_in_the_run_of_the_diagram():
+    times, skipped_code = [], set()
+
+    class Debugger(bdb.Bdb):
+        def dispatch_call(self, frame, arg):
+            """Remember the functions without a breakpoint, as pydevd does."""
+            if self.botframe and not self.get_file_breaks(frame.f_code.co_filename):
+                skipped_code.add(frame.f_code)
+            return None if frame.f_code in skipped_code else super().dispatch_call(frame, arg)
+
+        def user_line(self, frame):
+            if self.break_here(frame):
+                times.append(frame.f_locals["self"]._driver.monitor.step.time)
+            self.set_continue()
+
+    debugger = Debugger()
+    debugger.set_break(str(Path("first.py").absolute()), 5)
+    try:
+        text = debugger.runcall(explanation_of, SLOW_RETRY, level=2)
+    finally:
+        debugger.clear_all_breaks()
+    assert [f"{time:.3f}" for time in times] == re.findall(r"(\d\.\d{3}) .* gets the request", text) != []
+
+
+def test_process_is_left_as_it_was_found():
+    def state():
+        modules = {name: module for name, module in sys.modules.items() if name.startswith(("__", "util", "links"))}
+        logs = list(logging.root.handlers), logging.root.level
+        system = sys.stdout, sys.stderr, sys.gettrace(), list(sys.path), sys.getrecursionlimit()
+        return modules, logs, system, random.getstate(), dict(vars(Node)), set(linecache.cache)
+
+    top = "import coreto, logging, statistics, sys; logging.basicConfig(level=1); sys.path.append('x')"
+    before = state()
+    explanation_of(SLOW_RETRY | helper("sys.setrecursionlimit(5000)", top + "; coreto.Node.extra = 1"))
+    assert state() == before
+
+
+def test_interruption_reaches_the_caller():
+    with pytest.raises(KeyboardInterrupt):
+        judge(helper("raise KeyboardInterrupt"))
+
+
+@pytest.mark.parametrize("options", [{"seeds": []}, {"seeds": "0-9"}, {"seeds": -1}, {"level": 3}, {"level": 0}])
+def test_bad_argument_is_an_error_and_not_a_pass(options):
+    with pytest.raises(ValueError, match=r"seeds must|levels 1 to 2"):
+        judge({}, **options)
+
+
+@pytest.mark.parametrize(
+    ("value", "advice"),
+    [
+        ("{'a': [{1}]}", "{1} has the type set. Convert it with sorted()"),
+        ("{(1, 2): 3}", "key (1, 2) is a tuple"),
+        ("enum.Enum('Kind', 'PUT').PUT", "with .name"),
+        ("dataclasses.make_dataclass('Entry', ['term'])(1)", "with dataclasses.asdict()"),
+        ("[2**64 - 1, 2**64]", f"{2**64} needs more than 64 bits"),
+        ("uuid.uuid4()", "with str()"),
+        ("{}.keys()", "with list()"),
+        ("(loop := []).append(loop) or loop", "contains itself"),
+    ],
+)
+def test_value_that_cannot_be_sent_gets_advice_that_fits(value, advice):
+    assert advice in explanation_of(helper(f"return {value}", "import dataclasses, enum, uuid"), seeds=0)
+
+
+def test_no_break_spaces_are_replaced_unless_the_file_parses():
+    intended = "SPACE = '\u00a0'"
+    write_files({"pasted.py": STUDENT["first.py"].replace(" ", "\u00a0"), "intended.py": intended})
+    assert (read_source(Path("pasted.py")), read_source(Path("intended.py"))) == (STUDENT["first.py"], intended)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_tests_in_the_manual_pass_the_solution_and_fail_a_bug(language, monkeypatch):
+    page = (ROOT / f"docs/{language}/exercises/projects.md").read_text("utf-8")
+
+    def load_tests(source):
+        write_files({"lamport.py": source})
+        monkeypatch.setitem(sys.modules, "lamport", type(sys)("lamport"))
+        exec(source, vars(sys.modules["lamport"]))
+        names = {}
+        exec("".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL)[1:]), names)
+        return names["test_first_seeds"], names["test_receiving_advances_the_clock"]
+
+    for test in load_tests(solution_text("lamport")):
+        test()
+    for test in load_tests(solution_text("lamport", {"max(": "min("})):
+        with pytest.raises(AssertionError):
+            test()
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("body", ["while True: pass", "sum(itertools.count())"])
+def test_endless_loop_in_a_helper_names_its_line(body):
+    write_files(helper(body, "import itertools"))
+    path, source = Path("mine.py"), source_with({"outside": "import util", "on_start": "util.new_id()"})
+    with WorkerPool(path, source, limits=Limits(handler_seconds=0.3), helpers=find_helpers(path, source)) as pool:
+        failure = pool.test_level(1, range(1)).failure
+    assert (failure.rule, str(failure.line)) == ("endless-loop", "util/ids.py:3")

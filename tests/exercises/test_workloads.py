@@ -1,0 +1,151 @@
+"""Heavy workloads fail no correct solution, and idle or slow nodes hide no bug."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coreto.exercises.engine.simulation import simulate
+from coreto.exercises.tasks.exercise_file import ExerciseFile
+from coreto.exercises.trace import FailureError
+from coreto.exercises.workers.limits import Limits
+from coreto.exercises.workers.worker_pool import WorkerPool
+from tests.exercises.example_tasks import SOLUTIONS, TASKS, task_with
+from tests.support.exercises import edited, task_search
+
+FINAL_READ = "yield 'final', 1, {}"
+HEARTBEAT = "self.send(2, {}); self.set_timer(0, 0.1)"
+TO_ALL = "[self.send(peer, {}) for peer in self.peers]"
+
+
+def node(start="pass", request="pass", message="pass", timer="pass"):
+    return f"""import random
+from coreto import Node
+class Mine(Node):
+    def on_start(self): self.count = 0; self.log = []; {start}
+    def on_request(self, request): {request}
+    def on_message(self, sender, message): {message}
+    def on_timer(self, name): {timer}
+"""
+
+
+def first_run(source, task, **changes):
+    search = task_search(source, task)
+    return simulate(search.solution, search.exercise.judge(replace(search.draw_schedule(1, 0), **changes)))
+
+
+def stores(count):
+    return f"[self.store() for _ in range({count})]"
+
+
+HEAVY = {
+    "traffic grows with each request": (
+        "for time in range(15): yield time, 1, {'id': time}",
+        node(request="self.on_timer(request['id'])", timer=f"{stores(200)}; self.set_timer(name, 1)"),
+    ),
+    "news spreads for nine seconds": (
+        "yield 0, 1, {}",
+        node(
+            request="self.on_timer(0)",
+            timer=f"self.count += 1; {stores('600 * min(self.count, 9)')}; self.set_timer(0, 1)",
+        ),
+    ),
+    "many requests at once": (
+        "for _ in range(100): yield 1, 1, {}",
+        node(request="[self.set_timer(0, 99) for _ in range(1100)]"),
+    ),
+    "a log of all requests": (
+        "for _ in range(200): yield 1, 1, {'text': 'x' * 100}",
+        node(request="self.log.append(request); self.store(log=self.log)"),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", HEAVY)
+def test_correct_25_nodes_pass_a_heavy_workload(case):
+    requests, source = HEAVY[case]
+    assert first_run(source, task_with({"nodes": 25}, requests)).failure is None
+
+
+def test_every_node_may_report_each_of_many_requests():
+    source = node(request=f"{TO_ALL}; self.report(id=1); self.report(id=2)", message="self.report(id=1)")
+    assert first_run(source, task_with({"nodes": 5}, client="for _ in range(900): yield 0, 1, {}")).failure is None
+
+
+@pytest.mark.parametrize("count", [3, 25])
+def test_traffic_that_keeps_growing_after_the_last_request_is_a_flood(count):
+    source = node(
+        "self.id == 1 and self.on_timer(0)", timer=f"self.count += 150; {stores('self.count')}; self.set_timer(0, 0.5)"
+    )
+    task = task_with({"nodes": count}, "for time in range(5): yield time + 0.1, 1, {}")
+    assert first_run(source, task).failure.rule == "flood"
+
+
+@pytest.mark.processes
+def test_run_whose_record_fills_the_memory_has_no_verdict():
+    source = node("self.on_timer(0)", timer="self.store(x=random.randbytes(16000)); self.set_timer(0, 0.001)")
+    task = ExerciseFile(Path("task.py"), task_with(requests=FINAL_READ))
+    pool = WorkerPool(Path("mine.py"), source, limits=Limits(memory_mib=100), exercise_file=task)
+    with pool, pytest.raises(FailureError, match="No verdict: this run has more traffic"):
+        pool.test_level(1, range(1))
+
+
+def test_gossip_budget_is_the_same_in_the_seed_that_waits_longest():
+    source = edited(SOLUTIONS["gossip"], {"if numbers:": "if True:", "0.8": "1.5"})
+    assert task_search(source, TASKS["gossip"]).test_level(1, range(9, 12)) is None
+
+
+def test_idle_heartbeats_are_skipped_but_the_final_read_keeps_its_time():
+    source, task = node(HEARTBEAT, timer=HEARTBEAT), task_with(requests=FINAL_READ)
+    full, quick = first_run(source, task), first_run(source, task, skips_idling=True)
+    assert len(quick.steps) < len(full.steps) / 4
+    assert len(quick.steps) + quick.skipped_steps == pytest.approx(len(full.steps), rel=0.1)
+    assert [step.time for run in (full, quick) for step in run.steps if step.is_client_request] == [10.25, 10.25]
+
+
+@pytest.mark.parametrize(
+    ("start", "timer", "message", "check_end"),
+    [
+        ("pass", "self.count += 1; assert self.count < 80", "pass", "pass"),
+        ("self.ticks = (n for n in range(80))", "next(self.ticks)", "pass", "pass"),
+        ("pass", "self.store(n=self.load('n', 0) + 1); assert self.load('n') < 80", "pass", "pass"),
+        ("self.start = self.now()", "assert not 7 < self.now() - self.start < 8", "pass", "pass"),
+        ("self.set_timer(1, 8)", "assert name == 0", "pass", "pass"),
+        ("self.send(1, {0: 200})", "pass", "message and 1 / message[0] and self.send(1, {0: message[0] - 1})", "pass"),
+        ("pass", "pass", "pass", "len(run.messages) < 150 or run.fail('too many')"),
+    ],
+    ids=["variable", "generator", "disk", "clock", "timer", "message", "budget"],
+)
+def test_bug_that_needs_the_idle_time_is_still_found(start, timer, message, check_end):
+    source = node(f"{start}; {HEARTBEAT}", message=message, timer=f"{timer}; {HEARTBEAT}")
+    assert task_search(source, task_with({"nodes": 3}, FINAL_READ, check_end=check_end)).test_seed(1, 3)
+
+
+def test_nodes_that_only_seem_idle_get_their_whole_ten_seconds():
+    source = node(HEARTBEAT, "assert self.count", timer=f"self.count |= random.random() < 0.06; {HEARTBEAT}")
+    assert task_search(source, task_with({"nodes": 2}, FINAL_READ)).test_level(1, range(10)) is None
+
+
+def test_shared_variable_that_is_restored_before_the_run_ends_is_found():
+    source = node("BOX.append(1); self.set_timer(0, 1)", timer="BOX.pop()") + "BOX = []"
+    with pytest.raises(FailureError, match="share the variable BOX"):
+        task_search(source, task_with(requests=FINAL_READ)).test_level(1, range(1))
+
+
+def test_slow_starter_meets_faults_after_its_first_report():
+    source = node("assert not self.load('up'); self.set_timer(0, 9.5)", timer="self.store(up=1); self.report(id=1)")
+    search = task_search(source, task_with(["restarts"], "yield 0, 1, {}"))
+    search.exercise = search.exercise._replace(aimed_runs=((),))
+    assert search.test_level(1, range(3)).failure.rule == "exception"
+
+
+def test_early_bridge_restarts_only_a_node_that_may_crash_in_a_level_with_both_faults():
+    def crashed_nodes(faults):
+        exercise = task_search(node(), task_with({"faults": faults, "never_crash": [1]})).exercise
+        return {run.faults[0].node for seed in range(40) for run in exercise.start_up_schedules(1, seed, 0.1)}
+
+    assert [crashed_nodes(faults) for faults in (["losses", "restarts"], ["losses"], ["restarts"])] == [
+        {2, 3},
+        set(),
+        set(),
+    ]
