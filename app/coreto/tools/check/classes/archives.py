@@ -1,7 +1,7 @@
-"""Unpacks a zip or tar file that students handed in. The archive is not trusted: its size is limited, no entry may
-lead outside the target folder, and no link is created.
+"""Unpacks a submitted zip or tar file. The archive is untrusted: its size is limited, entries cannot escape the target
+folder, and links are never created.
 
-*Litter* is what macOS and Windows add to a folder, such as `__MACOSX` and `Thumbs.db`. It is left out.
+*Litter*, the metadata that macOS and Windows add to folders (`__MACOSX`, `Thumbs.db`), is skipped.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ READABLE = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
 UNREADABLE = (".rar", ".7z")
 ENTRIES_MAX = 100_000
 BYTES_MAX = 1 << 30
-"""Maximum entries and unpacked bytes of one archive. A project with its `node_modules` has about a third of each."""
+"""Maximum entries and unpacked bytes per archive. A project with its `node_modules` uses about a third of each."""
 CHUNK_BYTES = 1 << 20
 
-# Bits in the flags of a zip entry.
+# Zip entry flag bits.
 _ZIP_ENCRYPTED = 0x1
 _ZIP_UTF_8 = 0x800
 
@@ -49,7 +49,7 @@ class _Entry(NamedTuple):
 
 
 def archive_ending(path: Path) -> str:
-    """Return the ending that makes a file an archive, or an empty string."""
+    """Return the file's archive extension, or an empty string if it isn't an archive."""
     return next((ending for ending in (*READABLE, *UNREADABLE) if path.name.lower().endswith(ending)), "")
 
 
@@ -69,7 +69,7 @@ def names_in(archive: Path) -> list[Path]:
 
 @contextmanager
 def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
-    """Open an archive, and provide its entries. Errors in reading or writing them become `ArchiveError`."""
+    """Open an archive and yield its entries. Read and write errors become `ArchiveError`."""
     name = printable(archive.name, 100)
     if archive_ending(archive) in UNREADABLE:
         raise ArchiveError(_("Coreto cannot unpack {file}. Unpack it yourself, or ask for a zip.", file=name))
@@ -101,7 +101,7 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
         else:
             target.parent.mkdir(parents=True, exist_ok=True)
             with source, target.open("wb") as file:
-                while chunk := source.read(CHUNK_BYTES):  # the size that an entry claims may be false
+                while chunk := source.read(CHUNK_BYTES):  # an entry's declared size can't be trusted
                     bytes_left -= len(chunk)
                     if bytes_left < 0:
                         raise ArchiveError(_too_large(archive))
@@ -120,10 +120,10 @@ def _too_large(archive: str) -> str:
 
 
 def _parts(name: str, archive: str) -> list[str]:
-    """Return the parts of an entry's path; raise `ArchiveError` if it leads outside the folder.
+    """Split an entry's path into components; raise `ArchiveError` if it escapes the folder.
 
-    Some tools of Windows separate the parts with backslashes. macOS stores a letter and its accent as two characters,
-    which NFC joins.
+    Some Windows tools use backslashes as separators. macOS stores a letter and its accent as two characters, which NFC
+    recombines.
     """
     path = unicodedata.normalize("NFC", name.replace("\\", "/"))
     parts = [part for part in path.split("/") if part not in ("", ".")]
@@ -146,8 +146,8 @@ def _zip_entries(path: Path) -> Generator[_Entry]:
 
 
 def _zip_name(info: zipfile.ZipInfo) -> str:
-    """Return an entry's name. Without the flag for UTF-8, Python reads it as code page 437; but macOS writes UTF-8 all
-    the same, and a Brazilian Windows writes code page 850."""
+    """Return an entry's name. Without the UTF-8 flag, Python decodes it as code page 437, but macOS writes UTF-8
+    anyway, and Brazilian Windows writes code page 850."""
     if info.flag_bits & _ZIP_UTF_8:
         return info.filename
     with suppress(UnicodeError):

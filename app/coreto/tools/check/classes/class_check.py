@@ -1,7 +1,7 @@
 """Checks a whole class, for `coreto check folder`: each group's system, and the programs that its `check.toml` names.
 
-Each group's results are saved at once, so an interrupted check goes on from there. They are used again while Coreto's
-version, the settings and the hand-in's files are unchanged. The folder of results has:
+Each group's results are saved immediately, so an interrupted check can resume. They are reused as long as Coreto's
+version, the settings and the submitted files are unchanged. The results folder contains:
 
     class.json                the results of all groups, written at the end
     decisions.toml            the teacher's decisions (see `decisions`)
@@ -54,14 +54,14 @@ from coreto.tools.check.system.report import SystemReport
 from coreto.tools.compose.folders import RESULTS_MARKER, name_list
 
 JOBS_MAX = 4
-"""Default maximum of groups at a time. A system has up to 25 containers."""
+"""Default limit on groups checked concurrently. Each system has up to 25 containers."""
 STOP_SECONDS = 60.0
 """Time for the running checks to remove their containers after an interruption."""
 GROUP_RESULTS_FILE = "results.json"
 CLASS_RESULTS_FILE = "class.json"
 PAGE = "report.html"
 SAVED_FORMAT = 2
-"""The format number of the saved results. Results with another number are not used: the check is repeated."""
+"""The format version of saved results. Results in any other version are ignored and the check is rerun."""
 
 ReportProgress = Callable[[str], None]
 SaveRecord = Callable[[Record, Path], SystemReport]
@@ -72,16 +72,16 @@ class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
     """How to check every group."""
 
     job: CheckJob
-    """The settings for the checks of single programs. Kind and program are filled in for each check."""
+    """Settings for program checks. The kind and program are filled in for each one."""
     setup: SystemSetup
-    """The settings for the check of a system."""
+    """Settings for system checks."""
     part: int | None = None
     """The part of the assignment that is due."""
     members: Members = Members()
 
     def for_group(self, name: str) -> ClassPlan:
-        """Return the plan with only this group's number of members. The plan is part of the key of the saved results,
-        so a new number for another group must not change it."""
+        """Return the plan with only this group's member count. The plan is part of the cache key, so changing another
+        group's count must not affect it."""
         edition = self.setup.edition.with_members(self.members.of(name))
         setup = msgspec.structs.replace(self.setup, edition=edition)
         return msgspec.structs.replace(self, setup=setup, members=Members())
@@ -89,7 +89,7 @@ class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
 
 class _SavedGroup(msgspec.Struct):
     key: str
-    """A hash of all that the results depend on (see `ClassCheck._results_of`)."""
+    """A hash of everything the results depend on (see `ClassCheck._results_of`)."""
     group: GroupResults
 
 
@@ -117,7 +117,7 @@ class ClassCheck:
         self._report_progress = report_progress
         self._ignores_saved = again
         self.finished: dict[str, GroupResults] = {}
-        """The groups that have their results, also after an interruption."""
+        """The results so far; still available after an interruption."""
         self._stop = threading.Event()
         self._one_at_a_time = nullcontext() if enclosing_command() else threading.Lock()
         """Held during the check of a program. Without Linux namespaces, the programs of all groups would bind the same
@@ -145,11 +145,11 @@ class ClassCheck:
         return groups
 
     def _date_decisions(self, groups: Sequence[GroupResults]) -> None:
-        """Note in the teacher's decisions for which files they were made, if a group has since handed in others.
+        """Record which submission the teacher's decisions refer to, for groups that have since resubmitted.
 
-        A decision has the digest of the group's files in `hand_in`, and the report warns if that is not the current
-        digest. A decision that was written by hand usually has none. It is added again here, with the digest from the
-        previous check. So this must run before `save_class` replaces the results of that check.
+        A decision's `hand_in` is the digest of the group's files, and the report warns if it is stale. Hand-written
+        decisions usually lack one, so append them again with the digest from the previous check. This must run before
+        `save_class` overwrites that check's results.
         """
         path = self._out / decisions.FILE
         current_digests = {group.name: group.hand_in for group in groups}
@@ -182,7 +182,7 @@ class ClassCheck:
             for worker in workers:
                 worker.start()
             while len(groups) < len(hand_ins):
-                with suppress(queue.Empty):  # on Windows, only a wait with a limit lets Ctrl-C through
+                with suppress(queue.Empty):  # on Windows, Ctrl-C only interrupts a wait that has a timeout
                     group = results.get(timeout=0.5)
                     groups[group.name] = group
                     self._report_progress(f"[{len(groups)}/{len(hand_ins)}] {group.name}: {group.summary()}")
@@ -195,8 +195,8 @@ class ClassCheck:
         return [groups[hand_in.name] for hand_in in hand_ins]
 
     def _results_of(self, hand_in: HandIn, stamp: str) -> GroupResults:
-        """Return the saved results of a group if they are still valid, and else check it. An unexpected error becomes
-        a note in the results, so that one hand-in cannot end the check of the class."""
+        """Return a group's saved results if still valid; otherwise check it. An unexpected error becomes a note in the
+        results, so one submission cannot abort the whole class."""
         group_folder = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
@@ -243,8 +243,8 @@ class ClassCheck:
     def _untried_verdicts(
         self, name: str, reports: Sequence[CheckReport], system: SystemReport | None
     ) -> Iterator[AnyVerdict]:
-        """Yield "no verdict" for each rule of a program or system that could not be run, so that the teacher can decide
-        it. A client that never ran is not known to be a bot, so it gets the rules of a client that a person uses."""
+        """Yield "no verdict" for each rule of a program or system that couldn't run, so the teacher can decide it. A
+        client that never ran isn't known to be a bot, so it gets the interactive client's rules."""
         for report in reports:
             if report.error_text:
                 edition = self._plan.job.edition
@@ -283,7 +283,7 @@ class ClassCheck:
 
 
 def prepare_results(folder: Path) -> None:
-    """Create a folder for results, unless a folder with other files has that name."""
+    """Create the results folder, unless it already exists with unrelated files."""
     try:
         if folder.is_dir() and not (folder / RESULTS_MARKER).exists() and any(folder.iterdir()):
             raise SubmissionError(_("{folder} has other files in it. Choose another folder with --out.", folder=folder))
@@ -294,7 +294,7 @@ def prepare_results(folder: Path) -> None:
 
 
 def folder_name(group: str) -> str:
-    """Return a name for a group's results that every file system takes, and that no other group gets."""
+    """Return a unique folder name for a group's results that is valid on every file system."""
     plain_name = re.sub(r"[^\w-]+", "-", group).strip("-")[:40]
     return f"{plain_name or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
 
@@ -307,13 +307,13 @@ def save_class(folder: Path, groups: list[GroupResults]) -> None:
 
 
 def read_class(folder: Path) -> list[GroupResults]:
-    """Return the groups in a folder of results; raise `SubmissionError` if it has none that this version reads."""
+    """Load the groups from a results folder; raise `SubmissionError` if it has none that this version can read."""
     try:
         saved = msgspec.json.decode((folder / CLASS_RESULTS_FILE).read_bytes(), type=_SavedClass)
     except (OSError, msgspec.DecodeError):
         saved = None
     pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
-    # The pages are later written to these paths, so a changed file must not lead outside the folder.
+    # Pages are later written to these paths, so a tampered file must not be able to escape the folder.
     is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
     if saved is None or saved.format != SAVED_FORMAT or not is_inside:
         raise SubmissionError(
@@ -329,8 +329,8 @@ def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> 
 
 
 def _read_saved(path: Path, key: str) -> GroupResults | None:
-    """Return the saved results if they have this key, and else None. Also return None for a group that could not be
-    run, so that it is tried again: the cause may have been this computer, and not the hand-in."""
+    """Return the saved results if their key matches, otherwise None. Also return None for a group that couldn't run, so
+    that it is retried: the cause may have been this computer rather than the submission."""
     try:
         saved = msgspec.json.decode(path.read_bytes(), type=_SavedGroup)
     except (OSError, msgspec.DecodeError):

@@ -1,4 +1,5 @@
-"""Reads and extends `decisions.toml`, in which a teacher overrules the check of a class. A person may edit it too.
+"""Reads and appends to `decisions.toml`, the teacher's overrides for a class check. The file can also be edited by
+hand.
 
     [[decision]]                replaces the verdict of one rule
     group = "g3"
@@ -10,8 +11,8 @@
     row = "kinds/peer/sync"
     meaning = "time"
 
-Entries are only appended, and the last one for a group and a rule, or a row, counts. So nothing in the file is lost:
-neither a comment, nor a decision about a group that is absent today. A file that cannot be read is never written.
+The file is append-only, and the last entry for a given group and rule (or row) wins. This preserves comments, and
+decisions about groups that are currently absent. An unreadable file is never written to.
 """
 
 from __future__ import annotations
@@ -42,11 +43,11 @@ BYTES_MAX = 4_000_000
 REMARK_MAX = 1000
 
 DecisionResult = Literal["ok", "wrong", "open"]
-"""`open` takes a decision back."""
+"""`open` revokes a decision."""
 
 
 class DecisionsError(ExplainedError):
-    """Raised if the file of decisions cannot be read or written. The file is unchanged."""
+    """Raised if the decisions file cannot be read or written. The file is left unchanged."""
 
     status = 2
 
@@ -65,12 +66,12 @@ class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RowCorrection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the teacher says that a row of a group's reading means."""
+    """The teacher's meaning for one row of a group's reading."""
 
     group: str
     row: str
     meaning: str | None = None
-    """None takes a correction back."""
+    """None revokes a correction."""
 
 
 class _File(msgspec.Struct, forbid_unknown_fields=True):
@@ -80,14 +81,14 @@ class _File(msgspec.Struct, forbid_unknown_fields=True):
 
 
 Decisions = dict[str, dict[str, Decision]]
-"""The decisions in force, by `one_line` of the group's name, and by rule."""
+"""The active decisions, keyed by group name (normalised with `one_line`) and then by rule."""
 
 
 def one_line(text: str) -> str:
-    """Return a name or a remark in a normal form: on one line, with single spaces, and without control characters.
+    """Normalise a name or remark to one line with single spaces and no control characters.
 
-    Groups are looked up by this form, so that a name still matches after an editor has changed its invisible
-    characters, or the encoding of its accents.
+    Group lookups use this form, so a name still matches if an editor changes its invisible characters or the encoding
+    of its accents.
     """
     letters = (
         character
@@ -110,7 +111,7 @@ def read_decisions(path: Path) -> Decisions:
 
 
 def read_row_corrections(path: Path) -> dict[str, Corrections]:
-    """Return the corrections in force, by `one_line` of the group's name. Errors as in `read_decisions`."""
+    """Return the active corrections, keyed by normalised group name (`one_line`). Raises like `read_decisions`."""
     rows: dict[str, dict[str, str | None]] = {}
     for _line, entry in corrections_with_lines(path):
         rows.setdefault(entry.group, {})[entry.row] = entry.meaning
@@ -118,8 +119,8 @@ def read_row_corrections(path: Path) -> dict[str, Corrections]:
 
 
 def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
-    """Return the corrections in force, each with the number of its line in the file. The names of the groups are in
-    the form of `one_line`. Raise `DecisionsError` if the file exists and cannot be used."""
+    """Return the active corrections with their line numbers. Group names are normalised with `one_line`. Raise
+    `DecisionsError` if the file exists but cannot be used."""
     text = _text_of(path)
     entries = _parsed(text, path).correction
     file = TomlFile(text, path)
@@ -134,12 +135,12 @@ def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
 def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> None:
     """Add to the file, or create it. Raise `DecisionsError` if that fails."""
     text = _text_of(path)
-    # Both calls of `_parsed` only raise if the file is invalid: before the addition, and after it.
+    # The two `_parsed` calls only validate the file, before and after the addition.
     _parsed(text, path)
     if not text.strip():
         heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")
         text = f"# {heading}\nformat = {FORMAT}\n"
-    # Format 1 has neither corrections nor `hand_in`, so a file that gets one must declare the present format.
+    # Format 1 supports neither corrections nor `hand_in`, so adding either requires declaring the current format.
     if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):
         text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
     text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))

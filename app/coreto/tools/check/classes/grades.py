@@ -1,7 +1,7 @@
 """Computes the points of a group from its results.
 
-A rule is *open* if the check gave no verdict on it and the teacher has not decided it. Its points are neither given nor
-withheld, so the grade is a range, such as 25 to 30 of 31.
+A rule is *open* if the checker gave no verdict on it and the teacher has not decided it. Its points are neither given
+nor withheld, so the grade is a range, such as 25 to 30 of 31.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from coreto.tools.check.rules.rule import DECIDED, PASSED, Result
 
 
 class Grade(msgspec.Struct, frozen=True):
-    """The range in which a group's points lie."""
+    """The range of a group's possible score."""
 
     certain: float
     """The points of the rules that have passed."""
     possible: float
-    """The points if the teacher decides that every open rule is followed."""
+    """The score if the teacher passes every open rule."""
     total: float
     """The points of all rules that apply."""
     open: tuple[str, ...]
-    """The rules with points that the check has left to the teacher."""
+    """The scored rules left for the teacher to decide."""
 
     @property
     def points(self) -> float | None:
@@ -33,7 +33,7 @@ class Grade(msgspec.Struct, frozen=True):
 
 
 def grade_of(results: Mapping[str, Result], weights: Mapping[str, float]) -> Grade:
-    """Return the grade. `results` and `weights`, the points of each rule, are keyed by the rule's number."""
+    """Compute the grade. `results` and `weights` (the rubric) are keyed by rule number."""
     rules_with_points = [rule for rule in results if weights.get(rule)]
     passed = [rule for rule in rules_with_points if PASSED.get(results[rule])]
     undecided = tuple(rule for rule in rules_with_points if results[rule] not in DECIDED)

@@ -1,6 +1,6 @@
-"""The results of one group of a class: its reports, with the teacher's decisions and the points that follow.
+"""One group's results: its reports, the teacher's decisions and the resulting score.
 
-A decision replaces the `result` of a verdict, and the check's own result moves to `checked`. So `verdict.checked` is
+A decision replaces the `result` of a verdict, and the checker's own result moves to `checked`. So `verdict.checked` is
 set only if the teacher has decided that rule.
 """
 
@@ -26,18 +26,18 @@ class GroupResults(msgspec.Struct, frozen=True):
 
     name: str
     reports: tuple[CheckReport, ...] = ()
-    """One for each single program."""
+    """One per program."""
     notes: tuple[str, ...] = ()
     """Why something was not judged, and which file was used if the hand-in had several."""
     system: SystemReport | None = None
     page: str = ""
-    """The path of the group's HTML report, relative to the folder of results."""
+    """The path of the group's HTML report, relative to the results folder."""
     is_whole: bool = True
     """False if the group's `check.toml` is invalid, or the hand-in has nothing to check."""
     untried: tuple[AnyVerdict, ...] = ()
     """A "no verdict" for each rule of a program or system that could not be run. The teacher can decide these."""
     outdated: tuple[str, ...] = ()
-    """The rules for which the check had another result when the teacher decided."""
+    """The rules whose checker result has changed since the teacher decided them."""
     hand_in: str = ""
     """The digest of the files that the group handed in."""
     resubmitted: tuple[str, ...] = ()
@@ -47,7 +47,7 @@ class GroupResults(msgspec.Struct, frozen=True):
         return [*([self.system] if self.system else []), *self.reports]
 
     def verdicts(self) -> list[AnyVerdict]:
-        """Return what the reports say, and the untried rules that the teacher has decided."""
+        """Return the reports' verdicts, plus the untried rules that the teacher has decided."""
         reported = [verdict for report in self.every_report() for verdict in report.verdicts]
         return reported + [verdict for verdict in self.untried if verdict.checked]
 
@@ -55,7 +55,7 @@ class GroupResults(msgspec.Struct, frozen=True):
         return {verdict.rule: verdict.result for verdict in self.verdicts()}
 
     def decided(self, decisions: Mapping[str, Decision]) -> GroupResults:
-        """Return the group with the teacher's results in place of the check's. `decisions` is keyed by rule."""
+        """Return the group with the teacher's results in place of the checker's. `decisions` is keyed by rule."""
 
         def with_decisions(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
             return tuple(
@@ -81,7 +81,7 @@ class GroupResults(msgspec.Struct, frozen=True):
         )
 
     def warnings(self, only_rule: str = "") -> list[str]:
-        """Return why the teacher should look again at some decisions, or at the one about the rule `only_rule`."""
+        """Return warnings about decisions that the teacher should revisit, optionally limited to `only_rule`."""
         reasons = {
             N_("The check has another result than when you decided. Look again at {rules}."): self.outdated,
             N_("You decided for an earlier hand-in. Look again at {rules}."): self.resubmitted,
@@ -109,7 +109,7 @@ class GroupResults(msgspec.Struct, frozen=True):
         return list(self.results().values()).count(result) if self.is_judged() else None
 
     def grade(self, weights: Mapping[str, float]) -> Grade | None:
-        """Return the range of its points, or None if nothing was judged."""
+        """Return the group's score range, or None if nothing was evaluated."""
         untried = {verdict.rule: verdict.result for verdict in self.untried}
         return grade_of(self.results() | untried, weights) if self.is_judged() else None
 

@@ -1,6 +1,6 @@
-"""Finds the groups in what a learning platform delivers, and the project in each group's hand-in.
+"""Finds the groups in a learning platform's export, and the project in each group's hand-in.
 
-A project is known by its compose file or its `check.toml`. It may be wrapped in further folders and archives, as in
+A project is identified by its compose file or `check.toml`. It may be nested in folders and archives, as in
 `class.zip/Turma A/group-1.zip/chat/compose.yaml`.
 """
 
@@ -31,9 +31,9 @@ from coreto.tools.compose.folders import (
 from coreto.wire.names import printable
 
 NESTING_MAX = 2
-"""Maximum archives inside each other."""
+"""Maximum archive nesting depth."""
 ARCHIVES_MAX = 20
-"""Maximum archives of one group in which a project is looked for."""
+"""Maximum archives per group to search for a project."""
 
 
 class HandIn(NamedTuple):
@@ -56,10 +56,10 @@ class HandInProject(NamedTuple):
 
 
 def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]) -> Path:
-    """Return the folder with the hand-ins. A platform or a teacher may have packed it into archives and further
-    folders; the archives are unpacked into `scratch`. Raise `SubmissionError` if that fails.
+    """Return the folder containing the hand-ins, which may be nested in archives and other folders. Archives are
+    unpacked into `scratch`; raise `SubmissionError` if that fails.
 
-    A folder with a single entry can be a wrapper, or a class of one group. What lies below it decides:
+    A folder with a single entry is either a wrapper or a one-group class, depending on its contents:
 
         class/Turma A/{g1, g2}         several projects side by side: the groups are in `Turma A`
         class/g1/{client, server}      the pieces of one project: `g1` is the only group
@@ -74,7 +74,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     names: list[str] = []
     inner = folder
     archive_count = 0
-    # Go down while a folder holds a single folder or archive. `names` is the path that was taken.
+    # Descend while there is only one folder or archive. `names` is the path taken.
     while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
         names.append(hand_ins[0].name)
         inner = hand_ins[0].path
@@ -87,11 +87,11 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
             try:
                 unpack(archive, inner)
             except ArchiveError:
-                return folder  # take it for one group's archive; the check of that group then reports the error
-        # `class.zip` with only the folder `class` in it: that folder is no group.
+                return folder  # treat it as one group's archive; that group's check will report the error
+        # If `class.zip` contains only the folder `class`, that folder is not a group.
         if folder != path and names == [path.name[: -len(archive_ending(path))]]:
             folder = inner
-    # What was reached may be the project of a class's only group, and not the class.
+    # We may have descended past the class into its only group's project.
     if inner == folder or not _is_class(inner):
         return folder
     report_progress(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
@@ -107,8 +107,8 @@ def _hand_ins_or_none(folder: Path) -> list[HandIn]:
 
 
 def _is_project(folder: Path, names: Collection[str]) -> bool:
-    """Whether a compose file or a `check.toml` lies directly in a folder. `names` is the path from the class's folder
-    to this one; if it is empty, this is the class's folder itself, which never counts."""
+    """Whether a folder directly contains a compose file or `check.toml`. `names` is its path from the class folder; the
+    class folder itself (an empty path) never counts."""
     return bool(names) and _has_project(files_in(folder, depth=0))
 
 
@@ -122,8 +122,8 @@ def _is_class(folder: Path) -> bool:
 
 
 def _project_score(path: Path) -> int:
-    """Return 2 if a folder or an archive has a project; 1 if it may have one, since it is unreadable or holds further
-    archives; and else 0."""
+    """Return 2 if a folder or archive contains a project, 1 if it might (it is unreadable or holds more archives), and
+    0 otherwise."""
     try:
         files = list(files_in(path)) if path.is_dir() else names_in(path)
     except ArchiveError:
@@ -151,7 +151,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     for path in paths:
         if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
             continue
-        # A folder with `RESULTS_MARKER` holds the results of an earlier check, and is no group.
+        # A folder with `RESULTS_MARKER` holds earlier results, not a group.
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
         if (is_folder or ending) and not path.name.startswith("."):
@@ -160,7 +160,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
             ignored_names.append(_valid_text(path.name))
     if not hand_ins:
         raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
-    # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its ending.
+    # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its extension.
     counts = Counter(hand_in.name for hand_in in hand_ins)
     with_unique_names = [
         hand_in if counts[hand_in.name] == 1 else HandIn(_valid_text(hand_in.path.name), hand_in.path)
@@ -170,8 +170,8 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
 
 
 def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInProject:
-    """Find the project in a folder or an archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
-    fails. Among folders for several parts of the assignment, prefer that of `part`."""
+    """Find the project in a folder or archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
+    fails. If there is a folder per assignment part, prefer the one for `part`."""
     notes: list[str] = []
     for level in range(NESTING_MAX + 1):
         if not path.is_dir():
@@ -193,7 +193,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
 
 
 def fingerprint(path: Path) -> str:
-    """Return a hash of the names, sizes and times of a hand-in's files. It shows a change without reading them."""
+    """Hash the names, sizes and timestamps of a hand-in's files, to detect changes without reading them."""
     digest = hashlib.sha256()
     files = [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]
     for file in files:
@@ -214,7 +214,7 @@ def content_digest(folder: Path) -> str:
 
 
 def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
-    """Return one of several candidates, and add the note about that choice, if there is one, to `notes`."""
+    """Pick one candidate, appending any note about the choice to `notes`."""
     file, note = choose(files, folder, part)
     if note:
         notes.append(note)
@@ -222,5 +222,5 @@ def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str])
 
 
 def _valid_text(name: str) -> str:
-    """Replace the bytes of a file's name that are not valid text by `?`, so that the name can be printed and saved."""
+    """Replace undecodable bytes in a file name with `?`, so that it can be printed and saved."""
     return name.encode("utf-8", "replace").decode()

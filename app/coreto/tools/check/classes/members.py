@@ -1,4 +1,4 @@
-"""Reads `--members`, the number of students in each group. Rule P35 needs it: it demands programs for each member.
+"""Parses `--members`, the number of students in each group. Rule P35 uses it to require programs for each member.
 
 The argument is one number for all groups, or a TOML file with a line for each group, such as `g1 = 3`.
 """
@@ -19,7 +19,7 @@ MEMBERS_MAX = 20
 
 
 class Members(msgspec.Struct, frozen=True):
-    """One number for all groups, or a number for each of some groups."""
+    """A single size for all groups, or sizes for individual groups."""
 
     default_count: int | None = msgspec.field(default=None, name="every")
     count_by_group: dict[str, int] = msgspec.field(default_factory=dict, name="named")
@@ -29,7 +29,7 @@ class Members(msgspec.Struct, frozen=True):
 
 
 def read_members(argument: str | None) -> Members:
-    """Read a number, or the TOML file of this name; raise `SubmissionError` if it cannot be used."""
+    """Parse a number or load the named TOML file; raise `SubmissionError` if it cannot be used."""
     if argument is None:
         return Members()
     if argument.removeprefix("-").isdecimal():

@@ -1,4 +1,4 @@
-"""`coreto check pairs`: tries the client of every group with the server of every group.
+"""`coreto check pairs`: tests every group's client against every group's server.
 
 Each program is built once. Each pair is then one check of the kind `pair` (see `programs.checker`), in which nothing is
 translated between the two programs.
