@@ -1,13 +1,13 @@
 """Loads an edition (one year's assignment) from a TOML file, such as `2026.toml` in this folder.
 
-An edition has numbered *parts*, which are submitted in order; *demands*, the individual requirements, each with a key
-such as "login"; and *numbers*, such as how many servers must run. Each checker rule names the demands that it tests,
-and a program can fail only the selected edition's demands.
+An edition has numbered *parts*, which are submitted in order; requirements (`demands`), each with a key such as
+"login"; and *numbers*, such as how many servers must run. Each checker rule names the requirements that it tests, and a
+program can fail only those of the selected edition.
 
 A custom edition can extend a built-in one and list only the differences:
 
     based_on = "2026"
-    without = ["printing"]      # demands to leave out
+    without = ["printing"]      # requirements to leave out
 
     [numbers]
     servers = 3
@@ -47,7 +47,7 @@ class EditionError(Exception):
 
 
 class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The numbers in an edition's demands. None means that the edition does not give this number."""
+    """The numeric parameters of an edition's requirements. None means unspecified."""
 
     servers: Count | None = None
     bots: Count | None = None
@@ -60,9 +60,9 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     pause_seconds: Annotated[float, msgspec.Meta(ge=0.001, le=60)] | None = None
     """A bot's pause between two messages."""
     heartbeat_messages: Count | None = None
-    """A server sends a heartbeat once in this many client messages."""
+    """Client messages between a server's heartbeats."""
     sync_messages: Count | None = None
-    """A server asks the coordinator for the time once in this many messages."""
+    """Messages between a server's time requests to the coordinator."""
     xsub_port: Port | None = None
     xpub_port: Port | None = None
     members: Count | None = None
@@ -70,24 +70,24 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Demand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One thing that the assignment asks for."""
+    """One requirement of the assignment."""
 
     part: Annotated[int, msgspec.Meta(ge=1, le=PARTS_MAX)]
     text: Text
 
 
 class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The demands of one edition of the assignment, by name."""
+    """The requirements of one edition of the assignment, by name."""
 
     name: str
     parts: dict[int, Text]
     demands: dict[str, Demand]
     formats: tuple[Format, ...] = ("binary",)
-    """The formats that the demand `format` allows."""
+    """The formats that the requirement `format` allows."""
     numbers: Numbers = Numbers()
 
     def up_to(self, part: int | None) -> Edition:
-        """Return the edition without the demands that are due after this part. None means the last part."""
+        """Return the edition without the requirements that are due after this part. None means the last part."""
         if part is None:
             return self
         if part not in self.parts:
@@ -111,7 +111,7 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return _("part {part}: {title}", part=part, title=_in_language(self.parts[part]))
 
     def sentence(self, demand: str) -> str:
-        """Return a demand in the reader's language, with the edition's numbers in it."""
+        """Return a requirement's translated text, with the edition's numbers filled in."""
         numbers = msgspec.structs.asdict(self.numbers)
 
         def fill(placeholder: re.Match[str]) -> str:
@@ -120,7 +120,7 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return _PLACEHOLDER.sub(fill, _in_language(self.demands[demand].text))
 
     def cite(self, demand: str) -> str:
-        """Return a demand with its edition and its part, as a report names it."""
+        """Format a requirement with its edition and part, for a report."""
         part = self.demands[demand].part
         return _("Assignment {name}, part {part}: {demand}", name=self.name, part=part, demand=self.sentence(demand))
 
@@ -154,15 +154,15 @@ def built_in_text(name: str) -> str:
 
 
 class _BaseSettings(msgspec.Struct):
-    """The keys of a teacher's file that say which edition it is based on, and which of its demands are left out."""
+    """The keys in a custom edition that select its base edition and the requirements to omit."""
 
     based_on: str | int | None = None
     without: tuple[str, ...] = ()
 
 
 class _EditionFile(msgspec.Struct, kw_only=True):
-    """The keys that a teacher's file may have once it is merged with its base. This type only serves to find unknown
-    keys and wrong types. `based_on` and `without` were already checked as `_BaseSettings`."""
+    """The schema of a custom edition after merging with its base, used only to catch unknown keys and wrong types.
+    `based_on` and `without` have already been validated by `_BaseSettings`."""
 
     based_on: Any = None
     without: Any = None
@@ -178,9 +178,9 @@ def _built_in(name: str) -> dict[str, Any]:
 
 
 def _teachers_edition(file: TomlFile, name: str) -> Edition:
-    """Return a teacher's file merged with the edition that it is based on. `name` is used if the file gives none.
+    """Merge a teacher's file with its base edition. `name` is the fallback if the file sets none.
 
-    Each `file.refuse` raises `TomlError` if it is given any mistake, and otherwise does nothing.
+    `file.refuse` raises `TomlError` if given any mistakes, and otherwise does nothing.
     """
     file_values = file.values
     base_settings = {key: file_values[key] for key in _BaseSettings.__struct_fields__ if key in file_values}
@@ -202,7 +202,7 @@ def _teachers_edition(file: TomlFile, name: str) -> Edition:
 
 
 def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
-    """Return `base` with `changes` on top. Tables that both have are merged, at any depth."""
+    """Return `base` with `changes` applied, merging tables recursively."""
     shared_tables = {key for key in changes if isinstance(changes[key], dict) and isinstance(base.get(key), dict)}
     return base | changes | {key: _overlaid(base[key], changes[key]) for key in shared_tables}
 
@@ -220,7 +220,7 @@ def _unknown_demands(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]
 
 
 def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
-    """Yield the mistakes in a file whose values all have the right types."""
+    """Yield the semantic errors in a file that has passed type validation."""
     parts = data["parts"]
     demands = data["demands"]
     yield from _unknown_demands((("demands", name), name) for name in demands)
