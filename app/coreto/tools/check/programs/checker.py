@@ -1,15 +1,15 @@
-"""Runs the check of one student's program: starts it and the programs that it needs, takes the steps, and judges.
+"""Runs a program check: starts the student's program and its peers, runs the steps, and applies the rules.
 
-What surrounds the program depends on the kind of check:
+The peers depend on the kind of check:
 
     client       one of Coreto's own clusters, behind *taps*: relays that record and disturb the messages
     server       several copies of it, with stand-ins for the broker, the proxy and the reference
     reference    only the checker, which asks as a server would
     pair         one group's client and another's server, with the taps and the stand-ins between them
 
-A *stand-in* is a small imitation of a role that records its messages (see `stand_ins`). Ports are given as *offsets*
-from a base port, such as `ports.BROKER`. An enclosed check also has a network of its own, in which any host name that a
-program looks up leads to the checker or to a copy (see `network`).
+A *stand-in* is a minimal fake of a role that records its messages (see `stand_ins`). Ports are *offsets* from a base
+port, such as `ports.BROKER`. An enclosed check also has a private network, where every host name resolves to the
+checker or a copy (see `network`).
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ from coreto.tools.compose.folders import TooLargeError
 DEFAULT_PORTS = (ports.BROKER, ports.FOREIGN_BACKEND, ports.XSUB, ports.XPUB, ports.REFERENCE_OTHER, ports.REFERENCE)
 """The offsets of the ports that students' programs usually connect to."""
 OTHER_PORTS_MAX = 8
-"""Maximum further ports that the checker opens because a program asks for them."""
+"""Maximum extra ports that the checker opens on demand."""
 ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
 """A server whose command has one of these is meant to run on the checker's host."""
 
@@ -84,8 +84,8 @@ class CheckResources(NamedTuple):
 
     @property
     def host(self) -> str:
-        """The address on which the checker listens. In an enclosed check, the copies connect from other hosts, and no
-        real computer can reach that network, so it listens on all addresses."""
+        """The checker's listen address. An enclosed check listens on all addresses: the copies connect from other
+        hosts, and the network is unreachable from outside."""
         return "0.0.0.0" if self.network else LOOPBACK
 
     def binds(self, *offsets: int) -> list[str]:
@@ -118,7 +118,7 @@ def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -
             with _open_resources(job, folder, recorder) as resources:
                 _CHECK_BY_KIND[job.kind](resources, make_operator)
     except (StuckError, TooSlowError) as error:
-        # What was recorded until then is still judged. The rules without a verdict give this reason.
+        # The partial record is still evaluated. Rules left without a verdict cite this reason.
         recorder.record_action("stuck", why=str(error))
     except (*EXPLAINED_ERRORS, TooLargeError, CommandError, EnclosureError) as error:
         error_text = str(error)
@@ -169,8 +169,8 @@ def _start_worker(resources: CheckResources, worker: Worker) -> None:
 
 
 def _placeholders(resources: CheckResources, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
-    """Return the values for the placeholders in a `check.toml`, such as `{port}`. `number` is that of the copy, since
-    each gets its own name and port. `offsets` has the port of each role whose address is a placeholder."""
+    """Return the values of `check.toml` placeholders such as `{port}`. `number` identifies the copy, since each has its
+    own name and port. `offsets` gives the port of each role that has an address placeholder."""
     addresses = {name: resources.address(offset) for name, offset in offsets.items()}
     port = str(resources.base_port + ports.FIRST_SERVER + number)
     copy_values = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
@@ -204,14 +204,14 @@ def _answer_any_port(resources: CheckResources, role: ServiceRole, target: Calla
 # Clients.
 
 _CLIENT_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
-"""For each placeholder in a client's command, such as `{broker}`, the offset of its port."""
+"""The port offset for each placeholder in a client's command, such as `{broker}`."""
 
 
 def _check_client(resources: CheckResources, make_operator: MakeOperator) -> None:
     stage = resources.exits.enter_context(ScenarioCluster(ClusterPart(servers=1), resources.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
-    # `info` has only the proxy's XPUB address, for subscribers. Its XSUB port lies at a fixed distance from that.
+    # `info` gives only the proxy's XPUB (subscriber) address. The XSUB port is at a fixed offset from it.
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
     interference = Interference(resources.job.dialect)
@@ -271,10 +271,10 @@ def _start_reference_and_proxy(resources: CheckResources, xpub: int) -> StandInR
 def _server_copies(
     resources: CheckResources, recipe: Recipe, count: int, broker_ports: Mapping[int, int], hooks: CopyHooks
 ) -> ServerCopies:
-    """Return the copies of a server, which are not yet started.
+    """Create the copies of a server without starting them.
 
-    All copies connect to the same port of the broker. The checker must ask each one separately, so it forwards each
-    connection to that copy's own socket of the stand-in, whose port is in `broker_ports`.
+    All copies connect to the same broker port. To address them individually, the checker forwards each connection to
+    that copy's own stand-in socket, listed in `broker_ports`.
     """
     if resources.network is not None:
         has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
@@ -306,14 +306,14 @@ def _copy_hooks(
 
 
 def _request_style(job: CheckJob) -> RequestStyle:
-    """Return MessagePack as the style, or JSON in the early parts of the assignment, which demand no format."""
+    """Return the MessagePack style, or JSON for the early parts of the assignment, which don't require a format."""
     return RequestStyle("msgpack" if "format" in job.edition.demands else "json")
 
 
 def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> None:
     job = resources.job
     recorder = resources.recorder
-    # Until the assignment demands ranks, a single copy is enough.
+    # Until the assignment requires ranks, a single copy is enough.
     count = job.copies if "rank" in job.edition.demands else 1
     reference = _start_reference_and_proxy(resources, ports.XPUB)
     broker = StandInBroker(resources.context, resources.binds(ports.BROKER)[0], count, recorder)
@@ -329,8 +329,8 @@ def _check_server(resources: CheckResources, _make_operator: MakeOperator) -> No
 
 
 _PAIR_SERVER_PORTS = {**_SERVER_PORTS, "proxy_sub": ports.VIEWS["msgpack"]}
-"""Ports for a server that is checked with a client. The tap for the client takes the usual XPUB port, so the stand-in
-proxy publishes on the port of a view, which is free because no view runs here."""
+"""Server ports for a pair check. The client's tap occupies the usual XPUB port, so the stand-in proxy borrows a view's
+port; no views run here."""
 
 
 def _check_pair(resources: CheckResources, _make_operator: MakeOperator) -> None:

@@ -1,13 +1,13 @@
 """The steps for checking a student's chat client.
 
-The client is connected to a real cluster through *taps*: relays that record each message, and disturb it as the fields
-of `Interference` say. Each step ends as soon as the expected messages are in the record.
+The client connects to a real cluster through *taps*: relays that record each message and inject the faults set in
+`Interference`. Each step ends as soon as the expected messages have been recorded.
 
-If a client gets stuck, the cause may be the dialect of our replies or publications. The checker then starts it again
-with another. If that helps, the cause is proven, and the check goes on in the client's dialect.
+A client may get stuck because it expects replies or publications in another dialect, so the checker restarts it with a
+different one. If that works, the cause is confirmed and the check continues in the client's dialect.
 
-An `Operator` types into the client, and reads its screen. Each test message contains a token, such as `banana101`, by
-which it is found in the traffic and on the screen.
+An `Operator` types into the client and reads its screen. Each test message contains a token, such as `banana101`, that
+identifies it in the traffic and on screen.
 
 The steps record these actions, which `rules/client_rules.py` and `rules/screen_rules.py` judge:
 
@@ -19,10 +19,10 @@ The steps record these actions, which `rules/client_rules.py` and `rules/screen_
     joins by creating      it needs success when it creates a channel that exists
     said                   another user sent it a message
     tried, understood      a publication in another dialect was sent; the client showed it
-    lead, lead shown       a publication had a Lamport value far ahead; the client showed it, and then wrote
+    lead, lead shown       a publication had a Lamport timestamp far ahead; the client showed it, and then wrote
     said aside             a direct message went to `anabela`, which the client of `ana` must not show
     repeated, dropped      a publication was delivered twice; or not at all
-    garbage, garbage over  bytes that are no message were published; that step has ended
+    garbage, garbage over  undecodable bytes were published; that step has ended
     after …                an ordinary message followed one of these, to see that the client still listens
     refused, silence       its message was answered with an error; or not at all
 """
@@ -76,7 +76,7 @@ from coreto.wire.publication import Publication
 START_SECONDS = 60.0
 """Maximum wait for the first login. Maven and Gradle compile before they run."""
 BOT_SECONDS = 45.0
-"""Maximum pause of a bot."""
+"""The longest a bot may pause."""
 GOAL_SECONDS = 6.0
 """Maximum wait until a typed message reaches the broker."""
 SHOWN_SECONDS = 2.5
@@ -90,7 +90,8 @@ GREETINGS_MAX = 2
 LOGINS_MAX = 3
 """A client that logs in this often has not understood the reply."""
 STARTS_MAX = 4
-"""Maximum starts of a client until it subscribes again. One that shares a socket between threads sometimes does not."""
+"""Maximum restarts while waiting for a client to resubscribe. Clients that share a socket between threads sometimes
+fail to."""
 
 USERS_WITH_NAMESAKES = (
     ("ana", "anabela"),
@@ -99,7 +100,7 @@ USERS_WITH_NAMESAKES = (
     ("rafa", "rafaela"),
     ("edu", "eduarda"),
 )
-"""The client's user, and another user whose name begins with the same letters."""
+"""The client's user name, and another name that has it as a prefix."""
 OTHER_USERS = ("bia", "caio", "davi", "nina")
 CHANNELS = ("geral", "provas", "praia", "futebol", "cinema", "musica", "viagem", "xadrez")
 GREETINGS = ("olá", "atenção", "é já")
@@ -164,15 +165,15 @@ class ClientSteps:
         """False in the first part of the assignment, in which a client sends no chat messages yet."""
         self._is_bot = False
         self._has_subscribed = False
-        """Whether the client has subscribed to all that it needs in any of its starts."""
+        """Whether the client has made all required subscriptions in at least one run."""
 
     def close(self) -> None:
         """Close the connection over which the checker sends messages as other users."""
         self._other_users.socket.close()
 
     def steps(self) -> Iterator[CheckStep]:
-        """Yield the steps, each with the rules that need it (`coreto check list` describes them). The first step must
-        have run before the next is asked for, because it finds out whether the client is a bot."""
+        """Yield each step with the rules that need it (see `coreto check list`). Run the first step before advancing
+        the iterator: it determines whether the client is a bot."""
         yield CheckStep(self._begin)
         if self._is_bot:
             yield CheckStep(self._watch_bot, {"C16"}, tries=1)
@@ -186,11 +187,11 @@ class ClientSteps:
             yield CheckStep(self._write_to_namesake, {"C11"})
             yield CheckStep(self._repeat_and_drop, {"C14"}, tries=1)
             yield CheckStep(self._publish_garbage, {"C15"}, tries=1)
-        yield CheckStep(self._withhold_reply, {"C13", "C14"}, tries=1)  # the client may hang for ever
+        yield CheckStep(self._withhold_reply, {"C13", "C14"}, tries=1)  # the client may hang forever
         if self._is_bot:
             yield CheckStep(self._offer_no_channel, {"C2", "C3", "C5", "C6"}, tries=1)
 
-    # The start.
+    # Startup.
 
     def _begin(self) -> None:
         """Make the client log in, join a channel if it can, and send a message.
@@ -207,13 +208,13 @@ class ClientSteps:
             and self._may_retry
             and (answered_calls := self._answered_calls())
         ):
-            # A client that still runs is probably stuck on its first reply; one that exited, on its last.
+            # A running client is probably stuck on its first reply; one that exited probably failed on its last.
             suspect_call = answered_calls[0] if self._operator.is_alive else answered_calls[-1]
             evidence = suspect_call.evidence
             reason = self._operator.failure_reason()
             if not is_working and not self._operator.is_alive:
                 self._recorder.record_action("exited on reply", evidence, why=reason)
-            # If no dialect helps, a client that wrote and only failed to subscribe goes on in the original one.
+            # If no dialect helps, a client that only failed to subscribe continues in the original dialect.
             is_working = self._try_other_replies(evidence) or (is_working and self._start_and_write())
             if not is_working:
                 raise StuckError(reason)
@@ -270,7 +271,7 @@ class ClientSteps:
         return bool(self._answered_calls("login", *WRITES))
 
     def _repeats_login(self) -> bool:
-        """Whether the client logs in again and again without writing, so that waiting longer is useless."""
+        """Whether the client is stuck in a login loop without writing, so there is no point in waiting."""
         return len(self._answered_calls("login")) >= LOGINS_MAX and not self._answered_calls(*WRITES)
 
     def _is_subscribed(self) -> bool:
@@ -299,10 +300,10 @@ class ClientSteps:
         return any(self._start_and_write() and self._is_subscribed() for _try in range(tries))
 
     def _try_other_replies(self, evidence: tuple[ProgramMessage, ...]) -> bool:
-        """Start the client with replies in other words until it works; return whether it does.
+        """Restart the client with different reply dialects; return whether one works.
 
-        Two causes are tried. If its `channel` was refused, it may join channels by creating them. If it exited, never
-        wrote, or printed an error, it may expect other words in the replies.
+        If its `channel` request was refused, it may join channels by creating them. If it exited, never wrote, or
+        printed an error, it may expect different wording in replies.
         """
         original_dialect = self._interference.dialect
         channel_calls = self._answered_calls("channel")
@@ -325,7 +326,7 @@ class ClientSteps:
         return False
 
     def _extend_dialect(self, *values: DialectValues) -> None:
-        """Add these settings to the dialect in which the taps speak to the client."""
+        """Add these settings to the dialect that the taps use with the client."""
         current_values = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
         self._interference.dialect = read_dialect([current_values, *values])
 
@@ -359,7 +360,7 @@ class ClientSteps:
                     self._recorder.record_action("exited on reply", evidence, why=self._operator.failure_reason())
 
     def _try_other_statuses(self) -> None:
-        """Find out whether the client reports a message as refused because it expects another word than `OK`."""
+        """Test whether the client reports a message as refused because it expects a status other than `OK`."""
 
         def write_and_see_complaint() -> bool:
             """Make the client publish a message; return whether it then prints an error, or has never published."""
@@ -376,7 +377,7 @@ class ClientSteps:
             return
         original_dialect = self._interference.dialect
         evidence = self._answered_calls("publish")[-1].evidence
-        # A dialect is the cause only if the complaint ends with it, and returns without it.
+        # The dialect is the cause only if the error disappears with it and comes back without it.
         for values in REPLY_DIALECTS:
             self._extend_dialect(values)
             is_satisfied = not write_and_see_complaint()
@@ -433,8 +434,8 @@ class ClientSteps:
             self._recorder.wait(SHOWN_SECONDS, lambda _record: self._answered_calls("channel", *WRITES))
 
         def has_gone_on(record: ProgramRecord) -> bool:
-            """Whether the bot has exited, or its last request is not `channel`. The tap raises the Lamport value in the
-            reply to `channel`, and only the next request shows whether the bot has adopted it."""
+            """Whether the bot has exited, or its last request is not `channel`. The tap raises the Lamport timestamp in
+            the reply to `channel`, and only the next request shows whether the bot has adopted it."""
             return meaning_of(record.calls("broker")[-1].request).service != "channel" or not self._operator.is_alive
 
         self._recorder.wait(self._recorder.scaled_timeout(BOT_SECONDS), has_gone_on)
@@ -497,7 +498,7 @@ class ClientSteps:
         return self._operator.shows_message(self._publish(name), SHOWN_SECONDS)
 
     def _publish(self, name: str) -> CheckerAction:
-        """Send the client a message as another user, and record that as an action with this name."""
+        """Send the client a message as another user, and record it as the action `name`."""
         self._restart_if_exited()
         other = self._names.other
         token = self._take_token()
@@ -511,14 +512,15 @@ class ClientSteps:
         return action
 
     def _has_shown_a_message(self) -> bool:
-        """Whether the client has shown a message, so that it makes sense to disturb its publications."""
+        """Whether the client has displayed a message; if not, injecting publication faults is pointless."""
         record = self._recorder.snapshot()
         return bool(record.actions("understood")) or any(
             action.details["token"] in record.output() for action in record.actions("said")
         )
 
     def _publish_clock_ahead(self) -> None:
-        """Publish a Lamport value that is ahead of all replies. Once the client has shown it, make the client write."""
+        """Publish a Lamport timestamp that is ahead of all replies. Once the client has shown it, make the client
+        write."""
         if self._is_bot:
             is_listening = self._operator.is_alive and bool(self._recorder.snapshot().topics())
         else:
@@ -566,7 +568,7 @@ class ClientSteps:
         self._operator.shows_message(dropped, SHOWN_SECONDS / 2)
 
     def _publish_garbage(self) -> None:
-        """Publish bytes that are no message, and then a message that the client must still show."""
+        """Publish garbage, followed by a valid message that the client must still display."""
         if not self._has_shown_a_message():
             return
         self._restart_if_exited()
@@ -600,7 +602,7 @@ class ClientSteps:
             self._recorder.record_action("refused", evidence, text=text, reason=reason, ended=self._exit_reason())
 
     def _withhold_reply(self) -> None:
-        """Leave the client's next message unanswered, and wait whether it sends anything again."""
+        """Leave the client's next message unanswered, and wait to see whether it sends anything else."""
         if self._is_bot and not self._operator.is_alive:
             return
         self._restart_if_exited()
@@ -617,7 +619,7 @@ class ClientSteps:
     # Names and messages.
 
     def _answered_calls(self, *services: str) -> list[RequestAndReply]:
-        """Return the answered requests of the running client; only those for `services`, if there are any."""
+        """Return the running client's answered requests, filtered by `services` if given."""
         connection_prefix = f"{self._interference.incarnation}:"
         calls = (
             call

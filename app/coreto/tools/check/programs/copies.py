@@ -1,6 +1,6 @@
-"""Copies a student's project folder, so that a build and each running program write to files of their own.
+"""Copies a student's project, so that the build and each running program get their own files.
 
-Folders of libraries, such as `node_modules`, are linked instead of copied. Scripts are repaired on the way.
+Dependency folders such as `node_modules` are linked rather than copied. Scripts are repaired during the copy.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from coreto.tools.compose.folders import TooLargeError, copy_tree, is_link
 LINKED_FOLDERS = frozenset(
     {"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"}
 )
-"""Folders of libraries and of version control, which a running program only reads."""
+"""Dependency and version-control folders, which a running program only reads."""
 BYTES_MAX = 200_000_000
 """Maximum size of the files that are copied for a program."""
 BUILD_BYTES_MAX = 2_000_000_000
 SCRIPT_BYTES_MAX = 1_000_000
-"""A larger script keeps its line ends."""
+"""Line endings are not converted in scripts larger than this."""
 
 
 def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
@@ -34,7 +34,7 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
         """Return True for an entry that `copy_tree` must not copy, because it is left out, or is linked here."""
         if for_build and path.name == ".git":
             return True
-        if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
+        if not path.is_dir() and os.name == "nt":  # symlinks need special privileges on Windows
             return not path.is_file()
         is_linked = is_link(path) or (path.name in LINKED_FOLDERS and path.is_dir() and not for_build)
         if is_linked:
@@ -58,8 +58,8 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
 
 
 def _link_of(path: Path, source: Path) -> Path:
-    """Return the target of the link that stands for `path` in the copy. A relative link within the folder `source`
-    stays relative, and so leads into the copy. Any other link leads to the original."""
+    """Return the link target for `path` in the copy. A relative link within `source` stays relative, so it points into
+    the copy. Any other link points to the original."""
     if not path.is_symlink():
         return path.absolute()
     is_inner = not path.readlink().is_absolute() and Path(os.path.realpath(path)).is_relative_to(source.resolve())
@@ -67,10 +67,10 @@ def _link_of(path: Path, source: Path) -> Path:
 
 
 def _prepare(copy: Path, path: Path) -> None:
-    """Give the copy of a file the time of its original `path`, which `make` compares, and make it writable.
+    """Make a copied file writable, and preserve the timestamp of the original `path` for `make`.
 
-    A zip may lose the permission to execute, so scripts and Linux executables get it back. A shell cannot run a
-    script with the CRLF line ends of Windows, so these are converted, and such a script's byte order mark is removed.
+    Zip files may lose the execute bit, so restore it on scripts and Linux executables. Shells cannot run scripts with
+    CRLF line endings, so convert those and strip their byte order mark.
     """
     shutil.copystat(path, copy)
     with path.open("rb") as file:

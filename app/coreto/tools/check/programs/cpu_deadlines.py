@@ -16,7 +16,7 @@ from coreto.texts import _
 from coreto.tools.check.programs.limits import process_files
 
 SAMPLE_SECONDS = 0.25
-"""Seconds between two measurements of the threads."""
+"""Seconds between thread samples."""
 EXTENSION_MAX = 300.0
 """The computer is too busy for a verdict if a deadline was extended by this many seconds, plus 3 times its length."""
 

@@ -37,9 +37,8 @@ def build_program(recipe: Recipe, job: CheckJob, scratch: Path, meter: StallMete
     """Run a recipe's build in a copy of its folder, and return the recipe for that copy. Raise `CommandError` if the
     build fails.
 
-    The copy is made in `recipe.built` if several checks share the build, and else in `scratch`. A copy that exists
-    there has been built already. A build is enclosed like a program, but it has the computer's network, from which it
-    fetches libraries.
+    The copy goes in `recipe.built` if several checks share the build, otherwise in `scratch`. An existing copy is
+    treated as already built. Builds are sandboxed like programs, but keep network access to fetch dependencies.
     """
     if not recipe.build:
         return recipe
@@ -81,9 +80,9 @@ class ProgramLauncher:
     ) -> Program:
         """Start a program; raise `CommandError` or `EnclosureError` if that is impossible.
 
-        `name` is its name in the record, and `host` its host name. `copy` is the number of a server's copy, or 0 for
-        another program. `disk` names its root folder, by default after `host`. That folder is made only once, so a
-        restarted program finds its files again, and programs with the same `disk` share them.
+        `name` identifies it in the record, and `host` is its host name. `copy` is the server copy's number, or 0 for
+        other programs. `disk` names its root folder and defaults to `host`. The folder is created only once, so files
+        survive a restart and are shared by programs with the same `disk`.
         """
         root = self._folder / (disk or host)
         if not root.exists():
@@ -125,7 +124,7 @@ def _launch(
     environment = {**base_environment, **variables, "PWD": f"/{APP}" if sandbox else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
     python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
-    # The sandbox replaces folders such as `/tmp` by the program's own. A path in such a folder stays visible if one of
-    # these texts names it.
+    # The sandbox gives the program private versions of folders such as `/tmp`. A path inside one stays visible if any
+    # of these strings mentions it.
     texts_with_paths = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
     return Launch(runnable_command(command, root / APP, environment), root, environment, sandbox, texts_with_paths)

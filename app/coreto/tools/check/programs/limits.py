@@ -23,9 +23,9 @@ import msgspec
 from coreto.texts import _
 
 POLL_SECONDS = 0.2
-"""Seconds between two checks of the processes on Linux."""
+"""Process polling interval on Linux."""
 POLL_SECONDS_PS = 0.5
-"""Seconds between two checks on systems where `ps` lists the processes."""
+"""Process polling interval on systems that need `ps`."""
 KILL_SECONDS = 10.0
 """Maximum time for killing all processes."""
 KILL_PAUSE_SECONDS = 0.01
@@ -49,7 +49,7 @@ class ProcessInfo(NamedTuple):
     session: int
     memory: int
     seconds: float = 0.0
-    """The processor time that it has used; known only on Linux."""
+    """The CPU time that it has used; known only on Linux."""
 
 
 class ProcessTree:
@@ -140,8 +140,8 @@ class ProcessTree:
         return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
 
     def members(self) -> list[ProcessInfo]:
-        """Return the processes of the tree. A process whose parent has exited is still found: it was seen earlier, or
-        it is in the session that the program was started in, whose id is the pid of the first process."""
+        """Return the processes in the tree. Orphans are included if they were seen earlier or belong to the program's
+        session, whose id is the first process's pid."""
         table = {process.pid: process for process in process_table()}
         session = self._process.pid if self._process else -1
         with self._lock:
@@ -162,7 +162,7 @@ def _signal(pid: int, number: int) -> None:
 def process_files(folder: str, name: str) -> Iterator[tuple[str, bytes]]:
     """Yield the id of each process or thread in a folder of `/proc`, with the content of its file `name`.
 
-    This runs several times a second, and `pathlib` would take most of the checker's processor time.
+    This runs several times a second, and `pathlib` would take most of the checker's CPU time.
     """
     with contextlib.suppress(OSError), os.scandir(folder) as entries:
         for entry in [entry.name for entry in entries if entry.name.isdecimal()]:
@@ -176,7 +176,7 @@ def process_table() -> Iterator[ProcessInfo]:
         page_bytes = os.sysconf("SC_PAGE_SIZE")
         ticks_per_second = os.sysconf("SC_CLK_TCK")
         for pid, stat in process_files("/proc", "stat"):
-            fields = stat.rpartition(b")")[2].split()  # those of proc_pid_stat(5), from `state` on
+            fields = stat.rpartition(b")")[2].split()  # the proc_pid_stat(5) fields, starting at `state`
             if len(fields) > 21 and fields[0] != b"Z":
                 yield ProcessInfo(
                     int(pid),

@@ -1,17 +1,17 @@
-"""The network of an enclosed check: hosts for the copies of a server, names for all hosts, and a view of the packets.
+"""An enclosed check's private network: a host for each server copy, name resolution and packet sniffing.
 
-Programs of students are written for a compose file: each server has a host of its own, and finds the others by name. So
-the checker's namespace gets a bridge, a virtual switch named `hub`, and each copy of a server gets a namespace on that
-bridge. A DNS server in the checker answers for every name:
+Student programs are written for Compose, where each server has its own host and finds the others by name. To imitate
+that, the checker's namespace has a bridge (a virtual switch) named `hub`, and each copy gets a namespace attached to
+it. The checker's DNS server resolves every name:
 
     10.77.0.2     `broker` and similar names         these three are all addresses of the checker
     10.77.0.3     `reference` and similar names
     10.77.0.1     any other name
     10.77.0.12    `server-2`, the second copy
 
-The assignment fixes no port for the broker or the reference. Because their addresses differ, the first packet to an
-unknown port shows which of them a program wants. Without the program `ip` there is no bridge: the checker then uses
-127.0.0.1 to 127.0.0.3, and all copies share its host.
+The assignment doesn't specify ports for the broker or the reference. Their addresses differ, so the first packet to an
+unknown port shows which one a program wants. Without the `ip` command there is no bridge: the checker uses 127.0.0.1 to
+127.0.0.3, and all copies share its host.
 """
 
 from __future__ import annotations
@@ -38,18 +38,18 @@ from coreto.tools.capture.wire.dns import read_name
 from coreto.tools.check.programs.sandbox import NETWORK, in_own_thread, leave_namespaces
 
 IP_SECONDS = 60.0
-"""Maximum run time of the program `ip`."""
+"""Timeout for the `ip` command."""
 NAMES_MAX = 1000
 """Maximum size of `looked_up_names`."""
 FIRST_COPY = 10
-"""The address of copy n ends in this + n."""
+"""The last octet of copy n's address is this plus n."""
 
 ServiceRole = Literal["broker", "reference"]
 _ROLES: dict[ServiceRole, tuple[int, re.Pattern[str]]] = {
     "reference": (3, pattern("reference host")),
     "broker": (2, pattern("broker host")),
 }
-"""The last number of each role's address, and the names that programs give the role."""
+"""The last octet of each role's address, and the host names that programs use for the role."""
 _COPY = re.compile(rf"(?:{WORDS['server host']})[a-z]*[-_.]?0*(\d)$")
 """Matches the host name of a copy, such as `server-2` or `servidor02`; the group is its number."""
 _SET_FLAGS = 0x8914  # SIOCSIFFLAGS
@@ -86,13 +86,13 @@ class CheckNetwork:
         # The bridge gets a fixed MAC address. Otherwise it would change that address when a copy joins, and the other
         # copies could not reach the checker for seconds.
         self.has_hosts = _run_ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
-        """Whether copies can have hosts of their own. That takes the program `ip` (iproute2)."""
+        """Whether copies can have separate hosts, which requires `ip` (iproute2)."""
         self._prefix = "10.77.0." if self.has_hosts else "127.0.0."
         self._hosts: dict[int, int] = {}
         self.uses_separate_hosts = False
         """Whether the copies of the server run on hosts of their own."""
         self.copies = 0
-        """The number of copies of the server; 0 in the check of another kind of program."""
+        """The number of server copies; 0 when checking another kind of program."""
         self.looked_up_names: set[str] = set()
         """The names that programs have looked up."""
         self.watchers: list[Callable[[TcpSegment], None]] = []
@@ -119,7 +119,7 @@ class CheckNetwork:
         )
 
     def files(self, host: str, address: str) -> dict[str, str]:
-        """Return the files with which a program on this host finds other hosts."""
+        """Return the name resolution files for a program on this host."""
         return {
             "/etc/hosts": f"{LOOPBACK} localhost\n{address} {host}\n",
             "/etc/hostname": f"{host}\n",
@@ -128,7 +128,7 @@ class CheckNetwork:
         }
 
     def host(self, number: int) -> int:
-        """Return a file descriptor of the network namespace of a copy. Raise `OSError` if it cannot be made."""
+        """Return a file descriptor for a copy's network namespace. Raise `OSError` if it cannot be created."""
 
         def make() -> int:
             leave_namespaces(NETWORK)
@@ -165,7 +165,7 @@ class CheckNetwork:
                 dns_socket.sendto(dns_answer(question, self._resolve), client_address)
 
     def _watch(self) -> bool:
-        """Start to pass every TCP segment to the `watchers`; return False if this system does not allow that."""
+        """Start passing every TCP segment to the `watchers`; return False if the system doesn't allow it."""
         if sys.platform != "linux":
             return False
         try:
@@ -198,7 +198,7 @@ class CheckNetwork:
 
 
 def dns_answer(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
-    """Return the answer to a DNS question (RFC 1035 §4.1). Only questions for IPv4 addresses get any records."""
+    """Return the response to a DNS query (RFC 1035 §4.1). Only IPv4 address queries get records."""
     labels, end = read_name(question, 12)
     name = b".".join(labels).decode("ascii", "replace").lower()
     addresses = resolve(name) if question[end : end + 2] == b"\0\1" else []
@@ -209,7 +209,7 @@ def dns_answer(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
 
 
 def listening_ports(pid: int) -> list[int]:
-    """Return the TCP ports on which anything listens in the network of a process."""
+    """Return the listening TCP ports in a process's network namespace."""
     ports = set()
     for table in ("tcp", "tcp6"):
         with contextlib.suppress(OSError):
@@ -219,7 +219,7 @@ def listening_ports(pid: int) -> list[int]:
 
 
 def refused_connections(pid: int) -> int:
-    """Return how many connections have failed in the network of a process."""
+    """Return the number of failed connections in a process's network namespace."""
     with contextlib.suppress(OSError, ValueError):
         lines = Path(f"/proc/{pid}/net/snmp").read_text().splitlines()
         names, counts = (line.split() for line in lines if line.startswith("Tcp:"))
@@ -237,7 +237,7 @@ def _bring_up_loopback() -> None:
 
 
 def _run_ip(*commands: str) -> bool:
-    """Run commands of iproute2 in the network of this thread; return whether all of them worked."""
+    """Run iproute2 commands in this thread's network namespace; return whether they all succeeded."""
     tool = shutil.which("ip") or shutil.which("ip", path="/usr/sbin:/sbin")
     if tool is None:
         return False

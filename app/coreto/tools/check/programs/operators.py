@@ -18,7 +18,7 @@ from coreto.tools.check.programs.typed_answers import Goal, Typist, open_questio
 from coreto.tools.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
 
 QUIET_SECONDS = 0.15
-"""An idle program that has printed nothing for this time probably waits for input."""
+"""An idle program that has been quiet this long is probably waiting for input."""
 SILENT_SECONDS = 1.5
 """If a program prints nothing after a line, or is never idle, it gets the next line after this many seconds."""
 QUESTION_SECONDS = 4.0
@@ -52,7 +52,7 @@ class Operator(Protocol):
         `text` is the message to send, or the name of the channel to create."""
 
     def failure_reason(self) -> str:
-        """Return the reason why the check cannot continue."""
+        """Return the reason why the checker cannot continue."""
 
     def offers(self, goal: Goal) -> bool:
         """Whether the client lets its user do this."""
@@ -61,7 +61,7 @@ class Operator(Protocol):
         """Return whether the client shows a test message within `seconds`. `action` describes the message."""
 
     def wait_until_quiet(self) -> None:
-        """Wait until the client has printed what it has to say."""
+        """Wait until the client stops printing."""
 
     def wait_for_complaint(self, reason: str) -> None:
         """Wait until the client has had time to show that a message was refused."""
@@ -107,7 +107,7 @@ class TypingOperator:
                 return True
             if not self._waits_for_input(prints_nothing=typed_lines > 0 and not program.screen):
                 question_deadline = None
-            # `record` may be older than the client's silence, so look again before typing a line too many.
+            # `record` may predate the client's silence, so check again to avoid typing an extra line.
             elif not is_reached(self._recorder.snapshot()):
                 answer = self._typist.reply(program.screen, goal, text) if typed_lines < INPUTS_MAX else None
                 if answer is not None:
@@ -164,8 +164,9 @@ class TypingOperator:
         )
 
     def _waits_for_input(self, *, prints_nothing: bool) -> bool:
-        """Whether the client probably waits for a line. It is *quiet* if it prints nothing, and *idle* if none of its
-        threads runs. `prints_nothing`: it showed nothing after the last typed line, so only a longer silence counts."""
+        """Whether the client is probably waiting for input. It is *quiet* if it isn't printing, and *idle* if no thread
+        is running. `prints_nothing` means that the last typed line produced no output, so a longer silence is
+        needed."""
         program = self._program
         if prints_nothing:
             return program.is_quiet(SILENT_SECONDS) and program.is_idle()

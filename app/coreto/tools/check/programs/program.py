@@ -41,7 +41,7 @@ _ENVIRONMENT_ERROR = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
     r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
 )
-"""Matches an error that the check's environment may have caused."""
+"""Matches an error that the checker's environment may have caused."""
 
 
 class Launch(NamedTuple):
@@ -53,7 +53,7 @@ class Launch(NamedTuple):
     environment: Mapping[str, str]
     sandbox: Sandbox | None = None
     texts_with_paths: Sequence[str] = ()
-    """Texts, such as the command, that may name paths which must stay visible (see `sandbox.enter_sandbox`)."""
+    """Strings, such as the command, that may mention paths that must stay visible (see `sandbox.enter_sandbox`)."""
 
 
 class Program:
@@ -111,7 +111,7 @@ class Program:
         return self._process.poll() is None
 
     def processor_seconds(self) -> float:
-        """Return the processor time that the running processes of the program have used; 0 except on Linux."""
+        """Return the CPU time used by the program's running processes; always 0 outside Linux."""
         return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
 
     def exit_reason(self) -> str:
@@ -122,8 +122,8 @@ class Program:
         return self.exceeded_limit or self._exit_description()
 
     def is_idle(self) -> bool:
-        """Whether all output has been read, and no thread of the program runs or waits for a processor. Only Linux
-        shows that; on other systems, a program always counts as idle."""
+        """Whether all output has been read and no thread is running or waiting for a CPU. Only Linux exposes this;
+        elsewhere a program always counts as idle."""
         if sys.platform != "linux":
             return True
         return not select.select([self._output], [], [], 0)[0] and not self._tree.is_running()
@@ -228,7 +228,7 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
 
     controller, terminal = os.openpty()
     mode = termios.tcgetattr(terminal)
-    mode[3] &= ~termios.ECHO  # index 3 has the local modes; without echo, typed text is not taken for output
+    mode[3] &= ~termios.ECHO  # index 3 is the local modes; disable echo so input isn't mistaken for output
     termios.tcsetattr(terminal, termios.TCSANOW, mode)
     termios.tcsetwinsize(terminal, (ROWS, COLUMNS))
     try:
@@ -244,7 +244,7 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
 
 
 def _read_some(stream: BinaryIO) -> bytes:
-    """Return the next bytes of the output, or no bytes at the end."""
+    """Return the next chunk of output, or empty bytes at EOF."""
     try:
         return os.read(stream.fileno(), READ_BYTES)
     except (OSError, ValueError):  # a terminal reports the end of the output as an error

@@ -28,7 +28,7 @@ from coreto.tools.check.program_record import (
 from coreto.tools.check.programs.cpu_deadlines import CpuDeadline
 
 POLL_SECONDS = 0.03
-"""Seconds between two polls of the record at the beginning of a wait. They grow to `POLL_SECONDS_MAX`."""
+"""The initial polling interval of a wait; it backs off to `POLL_SECONDS_MAX`."""
 POLL_SECONDS_MAX = 0.2
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the time."""
@@ -50,7 +50,7 @@ class _StepStart(NamedTuple):
 
 
 class StuckError(Exception):
-    """Raised if the check cannot go on; the message gives the reason."""
+    """Raised if the checker cannot go on; the message gives the reason."""
 
 
 class CheckRecorder:
@@ -59,7 +59,7 @@ class CheckRecorder:
     def __init__(self, meter: StallMeter, timeout_factor: float = 1.0, *, keeps_output: bool = True) -> None:
         """`timeout_factor` is the value of `--patience`. `keeps_output`: whether the rules need what programs print."""
         self.on_poll: Callable[[], None] = lambda: None
-        """Called again and again during every wait. The stand-in broker has no thread, and passes on messages here."""
+        """Called repeatedly during every wait. The stand-in broker has no thread, so it relays messages here."""
         self._timeout_factor = timeout_factor
         self._keeps_output = keeps_output
         self._meter = meter
@@ -75,8 +75,8 @@ class CheckRecorder:
         return time.monotonic() - self._started_at
 
     def add(self, entry: AnyEntry) -> None:
-        """Add an entry to the record, with the current time. A full record still takes actions and exits, which say why
-        the check has ended."""
+        """Timestamp an entry and add it to the record. A full record still accepts actions and exits, since they
+        explain why the check ended."""
         if isinstance(entry, PrintedText) and not self._keeps_output:
             return
         with self._lock:
@@ -90,7 +90,6 @@ class CheckRecorder:
         return self._printed_count > PRINTED_MAX or len(self._entries) >= ENTRIES_MAX
 
     def record_action(self, name: str, evidence: tuple[ProgramMessage, ...] = (), /, **details: str) -> CheckerAction:
-        """Record an action of the checker."""
         action = CheckerAction(time=self.now, name=name, details=details, evidence=evidence)
         self.add(action)
         return action
@@ -155,12 +154,11 @@ class CheckRecorder:
             time.sleep(min(POLL_SECONDS + (self.now - started_at) / 20, POLL_SECONDS_MAX))
 
     def scaled_timeout(self, seconds: float) -> float:
-        """Return a wait multiplied by `--patience`, for something that the assignment sets no time for, such as an
-        election."""
+        """Scale a timeout by `--patience`. For events with no time limit in the assignment, such as an election."""
         return max(min(seconds, WAIT_MIN), seconds * self._timeout_factor)
 
     def extended_timeout(self, seconds: float) -> float:
-        """Return the length of a wait for a start or a reply, which a small `--patience` does not shorten."""
+        """Return a startup or reply timeout, which `--patience` can lengthen but never shorten."""
         return max(seconds, seconds * self._timeout_factor)
 
     def deadline(self, seconds: float) -> CpuDeadline:

@@ -22,7 +22,7 @@ EXPIRY_SECONDS = 100.0
 """Maximum wait until the reference removes a silent server. Many remove it after 30 s, and look every 10 to 30 s."""
 HEARTBEAT_SECONDS = 0.5
 LIST_ATTEMPTS = 3
-"""A live server counts as missing if it is not in this many lists, each right after its heartbeat."""
+"""A live server counts as missing if this many lists omit it, each requested right after its heartbeat."""
 FIRST_SERVER = "servidor-a"
 SECOND_SERVER = "servidor-b"
 
@@ -75,7 +75,7 @@ class ReferenceSteps:
         """Send heartbeats for these servers, and record the list that follows; return whether it has all of them."""
         for attempt in range(LIST_ATTEMPTS):
             for name in names:
-                if attempt:  # if the checker was stalled, the reference may rightly have removed the server
+                if attempt:  # if the checker was stalled, the reference may legitimately have removed the server
                     self._reference.ask("rank", user=name)
                 self._reference.ask("heartbeat", user=name)
             if is_complete := set(names) <= set(self._names()):

@@ -4,7 +4,7 @@ A client under test connects to a `RequestTap` and a `PublicationTap` instead of
 record and forward each message. They also do what `Interference` says: they translate, refuse or ignore a request, and
 drop or repeat a publication. The steps of a check run in another thread.
 
-The *lead* is an amount by which a tap raises a Lamport value, to see whether the client adopts it. Entries are made
+The *lead* is an amount by which a tap raises a Lamport timestamp, to see whether the client adopts it. Entries are made
 with `time=0.0`, because the recorder sets the time.
 """
 
@@ -33,7 +33,7 @@ from coreto.wire.services import Shape
 REQUEST_SECONDS = 0.01
 """Pause after each request, so that a bot without pauses does not fill the record."""
 CLOCK_LEAD = 100_000
-"""A Lamport value that the taps raise is this far ahead of all others."""
+"""How far ahead of all others the taps set a Lamport timestamp."""
 
 
 class Interference:
@@ -46,10 +46,10 @@ class Interference:
     def __init__(self, dialect: Dialect = PLAIN, *, translates: bool = True) -> None:
         self.dialect = dialect
         self.translates = translates
-        """Whether the tap may translate the client's names for services and fields. False in the check of a pair, where
-        client and server must understand each other without help."""
+        """Whether the tap may translate the client's service and field names. False in a pair check, where the client
+        and server must interoperate unaided."""
         self.incarnation = 0
-        """How often the client was started."""
+        """How many times the client has been started."""
         self.hides_channels = False
         """Answer `channels` with an empty list, until the client creates a channel."""
         self.refuse_next = ""
@@ -63,7 +63,7 @@ class Interference:
         self.pass_only = b""
         """Drop all publications that do not contain these bytes, until this is reset."""
         self.lead = b""
-        """Add `CLOCK_LEAD` to the Lamport value of the publication that contains these bytes."""
+        """Add `CLOCK_LEAD` to the Lamport timestamp of the publication that contains these bytes."""
 
 
 class RequestTap(Worker):
@@ -81,11 +81,11 @@ class RequestTap(Worker):
         self._request_dialect = interference.dialect.requests
         """The program's names for services and fields, where they differ from Coreto's."""
         self._incarnations: dict[bytes, int] = {}
-        """For each connection: in which start of the client it was last used."""
+        """The client incarnation that last used each connection."""
         self._channel_creator = b""
-        """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
+        """The connection awaiting a reply to the `channel` request that `hides_channels` provoked."""
         self._shape = Shape()
-        """How the request of `_channel_creator` was written, so that the changed reply is written in the same way."""
+        """The format of `_channel_creator`'s request, so that the modified reply can match it."""
 
     def open(self) -> None:
         self._frontend = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
@@ -104,8 +104,8 @@ class RequestTap(Worker):
             self._reply(route, reply)
 
     def _with_clock_ahead(self, reply: bytes) -> bytes:
-        """Add `CLOCK_LEAD` to the Lamport value of the reply to a bot's `channel`. A bot gets such a reply only once,
-        so the value must be high enough for its very next request to show whether it has adopted it."""
+        """Add `CLOCK_LEAD` to the Lamport timestamp of the reply to a bot's `channel`. A bot gets such a reply only
+        once, so the value must be high enough for its very next request to show whether it has adopted it."""
         self._channel_creator = b""
         service, data = read_reply(reply)
         if not isinstance(data.get("clock"), int):
@@ -195,14 +195,13 @@ class PublicationTap(Worker):
 
     def open(self) -> None:
         self._frontend = self.listen(bound_socket(self._context, zmq.XPUB, self._binds, "--base-port"))
-        self._frontend.xpub_verboser = 1  # report every subscription and its end, also repeated ones
+        self._frontend.xpub_verboser = 1  # report every subscribe and unsubscribe, including duplicates
         self._backend = self.listen(connected_socket(self._context, zmq.SUB, self._address))
         self._backend.subscribe(b"")
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for change, *_rest in self.receive(self._frontend, DRAIN_MAX):
-            # An XPUB socket receives a subscription as the byte 1 and the topic, and its end as the byte 0 and the
-            # topic.
+            # An XPUB socket receives the byte 1 (subscribe) or 0 (unsubscribe), followed by the topic.
             if change[:1] in (b"\0", b"\1"):
                 self._subscribe(change[1:].decode("utf-8", "replace"), on=change[0] == 1)
         for frames in self.receive(self._backend, DRAIN_MAX):

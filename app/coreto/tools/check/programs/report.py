@@ -1,7 +1,7 @@
-"""The input and the result of the check of one program: `CheckJob` and `CheckReport`.
+"""The input and output of a program check: `CheckJob` and `CheckReport`.
 
-Both pass as JSON between the command and the checker's process (see `runner`), and reports are saved. Where a field was
-renamed, `name=` keeps its stored key.
+Both are passed as JSON between the command and the checker process (see `runner`), and reports are saved. Renamed
+fields use `name=` to keep their stored keys.
 """
 
 from __future__ import annotations
@@ -47,11 +47,11 @@ class Recipe(msgspec.Struct, frozen=True):
     folder: str = "."
     env: dict[str, str] = {}
     type: tuple[tuple[str, ...], ...] = ()
-    """What to type: the questions that the program asks, each with its answers in order."""
+    """The program's prompts, each with the answers to type in order."""
     build: tuple[str, ...] = ()
     """The command that prepares the program."""
     built: str = ""
-    """A folder for the result of the build, which several checks can share. Without it, each check builds anew."""
+    """A build output folder that several checks can share. If empty, each check rebuilds."""
 
 
 class CheckJob(msgspec.Struct, frozen=True):
@@ -66,7 +66,7 @@ class CheckJob(msgspec.Struct, frozen=True):
     seed: int = 1
     """Determines the names of users and channels, so that a check can be repeated."""
     only: tuple[str, ...] = ()
-    """The numbers of the rules to judge. If there are none, all rules are judged."""
+    """The numbers of the rules to evaluate; empty means all."""
     language: str = "en"
     limits: ProgramLimits = ProgramLimits()
     enclosed: bool = False
@@ -75,7 +75,7 @@ class CheckJob(msgspec.Struct, frozen=True):
     dialect: Dialect = PLAIN
     """The dialect in which the checker talks to the program."""
     timeout_factor: float = msgspec.field(default=1.0, name="patience")
-    """`--patience`: the factor for all waits whose length the assignment leaves open."""
+    """`--patience`: the multiplier for timeouts that the assignment doesn't specify."""
 
 
 class CheckReport(msgspec.Struct, frozen=True):

@@ -27,10 +27,9 @@ from coreto.wire.timestamps import TimestampKind, write_timestamp
 REPLY_SECONDS = 15.0
 """Maximum wait for a reply. A server may first wait for a dead peer, and then hold an election."""
 ROUTE_PREFIX = b"checker-"
-"""The beginning of the routing frame of the checker's requests."""
+"""The prefix of the routing frame in the checker's requests."""
 _CLOCK_LIMIT = 2**31
-"""A Lamport timestamp from this value on is not adopted: later requests would overflow a program that counts in 32
-bits."""
+"""Don't adopt Lamport timestamps at or above this: later requests would overflow a program's 32-bit counter."""
 
 
 class RequestStyle(NamedTuple):
@@ -69,7 +68,7 @@ class RequestSender:
         self.is_waiting = False
         """Whether `ask_raw` is waiting for a reply. Replies at other times are dropped."""
         self.is_fresh = True
-        """Whether the program has just started. It then has twice the time for its reply."""
+        """Whether the program has just started, which doubles the reply timeout."""
         self.last_exchange: tuple[ProgramMessage, ...] = ()
         """`(request,)` while the latest request has no reply, and then `(request, reply)`."""
         self._hop: Hop = hop
@@ -119,7 +118,7 @@ class RequestSender:
         send(self.socket, (*route, DELIMITER, raw))
         self.is_waiting = True
         deadline = self._recorder.deadline(seconds)
-        # One more poll follows the decision to give up, so a last reply is not missed.
+        # Poll once more after deciding to give up, so a last-moment reply isn't missed.
         while self._lacks_reply:
             is_over = deadline.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(POLL_SECONDS * 1000))
@@ -139,7 +138,7 @@ class RequestSender:
         return reply
 
     def collect(self) -> None:
-        """Take the replies that have arrived: keep the one that is awaited, and pass on those for other programs."""
+        """Drain pending replies: keep the awaited one, and forward those meant for other programs."""
         for frames in receive_all(self.socket, DRAIN_MAX):
             number = frames[0].removeprefix(ROUTE_PREFIX)
             has_our_route = frames[0].startswith(ROUTE_PREFIX) and number.isdigit()
@@ -149,7 +148,8 @@ class RequestSender:
                 self.last_exchange += (self._record(frames[-1], self._number, sent=True),)
 
     def _record(self, raw: bytes, number: int, *, sent: bool) -> ProgramMessage:
-        """Record a message. `sent` is seen from the program under test: false for our request, true for its reply."""
+        """Record a message. `sent` is from the tested program's point of view: false for our request, true for its
+        reply."""
         message = ProgramMessage(
             time=self._recorder.now,
             program=self._program,

@@ -1,4 +1,4 @@
-"""Starts the check of one program in a process of its own, isolated from the rest of the computer if possible.
+"""Runs a program check in a separate process, sandboxed if possible.
 
 `run_enclosed` writes the job into a temporary folder, and starts Coreto again, in Linux namespaces where the system
 allows it. That process calls `run_prepared`, which leaves the report in the same folder.

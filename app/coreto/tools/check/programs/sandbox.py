@@ -30,7 +30,7 @@ from coreto.texts import _
 TASKS_MAX = 2000
 """Maximum number of threads in the whole check, as a protection against fork bombs."""
 TRY_SECONDS = 30.0
-"""Maximum wait for the trial of `unshare`."""
+"""Timeout for the `unshare` probe."""
 APP = "app"
 """The folder in a program's root with its own files."""
 LIBRARIES = ".libraries"
@@ -77,7 +77,7 @@ class Sandbox(NamedTuple):
     """The folder that the program sees as `/`."""
     host: str
     files: dict[str, str]
-    """The program's own version of some files of the system, by path."""
+    """Overrides for system files, by path."""
     libraries: Path | None = None
     """The libraries that the program's build has installed, if it had one."""
     network: int | None = None
@@ -85,8 +85,8 @@ class Sandbox(NamedTuple):
 
 
 def enclosing_command() -> list[str]:
-    """Return the arguments to put before a command so that it runs in its own namespaces. If this system does not allow
-    that, return an empty list."""
+    """Return the command prefix that runs a command in its own namespaces, or an empty list if the system doesn't allow
+    that."""
     if sys.platform != "linux" or _kernel_version() < _READ_ONLY_FROM:
         return []
     tool = shutil.which("unshare")
@@ -131,14 +131,14 @@ def leave_namespaces(flags: int) -> None:
 def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
     """Move this thread into a program's sandbox. Raise `EnclosureError` or `OSError` if that fails.
 
-    `texts_with_paths` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for
-    example an interpreter in `/tmp`, it stays visible.
+    `texts_with_paths` are strings that may pass paths to the program. Such paths stay visible even inside a `WRITABLE`
+    folder, for example an interpreter in `/tmp`.
     """
     leave_namespaces(MOUNTS | HOST_NAME)
     if sandbox.network is not None:
         _call("setns", sandbox.network, NETWORK)
     _call("sethostname", sandbox.host.encode(), len(sandbox.host.encode()))
-    # The following mounts must not spread to other namespaces.
+    # Keep the following mounts from propagating to other namespaces.
     _call("mount", None, b"/", None, _PRIVATE | _WITH_SUBMOUNTS, None)
     root = sandbox.root
     writable_folders = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
@@ -172,16 +172,16 @@ def enter_sandbox(sandbox: Sandbox, texts_with_paths: Iterable[str]) -> None:
 
 
 def _require_enclosure() -> None:
-    """Raise `EnclosureError` unless this process is the first of its own PID namespace, as `enclosing_command` starts
-    it. Its id is then 1, and `/proc/self` shows that id only if `/proc` was mounted anew for the namespace."""
+    """Raise `EnclosureError` unless this process is PID 1 of its own namespace, as set up by `enclosing_command`.
+    `/proc/self` shows that id only if `/proc` was remounted for the namespace."""
     if sys.platform != "linux" or os.getpid() != 1 or Path("/proc/self").readlink() != Path("1"):
         reason = _("the checker is not in namespaces of its own")
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
 
 
 def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
-    """Return the existing paths that these texts name directly below a folder which the sandbox hides. For the text
-    `/tmp/env/bin/python`, that is `/tmp/env`."""
+    """Return the existing direct children of hidden folders that these strings refer to. For example,
+    `/tmp/env/bin/python` gives `/tmp/env`."""
     pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
     return sorted(
         {path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()}

@@ -28,12 +28,12 @@ READY_SECONDS = 15.0
 """A program that has just started may refuse requests for this time, for example until it has a coordinator."""
 RETRY_SECONDS = 1.0
 INVALID_REQUEST_SECONDS = 3.0
-"""Maximum wait for the reply to a request that makes no sense."""
+"""Timeout for the reply to an invalid request."""
 _JUST_STARTED_FACTOR = 5
-"""That wait is this many times as long for a program that has just started."""
+"""Multiplies that timeout for a program that has just started."""
 BUSY_LOOP_FACTOR = 2
-"""That wait also ends when the program has used this multiple of it in processor time. A deadline is extended while
-the computer is busy, so without this limit a program in an endless loop could extend its own again and again."""
+"""Also stop waiting once the program's CPU time reaches this multiple of the timeout. Deadlines are extended while the
+computer is busy, so a program in an infinite loop could otherwise keep extending its own."""
 UNANSWERED_MAX = 3
 """The check ends after this many valid requests without a reply."""
 _UNKNOWN_SERVICE = "dancar"
@@ -54,7 +54,7 @@ class _Failure(NamedTuple):
 
 
 class ProgramCaller:
-    """Asks one program. If the program exits or hangs, that is recorded, and the program is started again."""
+    """Sends requests to one program. If it exits or hangs, records the failure and restarts it."""
 
     def __init__(self, sender: RequestSender, recorder: CheckRecorder, start: Callable[[], Program]) -> None:
         """`start` starts the program and returns it when it is ready, or raises `StuckError`."""
@@ -112,7 +112,7 @@ class ProgramCaller:
             if self._try_other_styles(service, data):
                 if sender.style != original_style:
                     needs_own_field_names = sender.style.synonyms != original_style.synonyms
-                    names = "own" if needs_own_field_names else ""  # a detail is a string, and an empty one means no
+                    names = "own" if needs_own_field_names else ""  # details are strings; an empty one means false
                     recorder.record_action("manner", evidence, service=service, names=names, **details)
                 return True
             if failure.is_unanswered or deadline.is_over:
@@ -127,8 +127,8 @@ class ProgramCaller:
         return False
 
     def send_invalid_requests(self, service: str) -> None:
-        """Send requests that make no sense, and record the first one without a reply: an unknown service, `service`
-        without its required fields, and bytes that cannot be decoded."""
+        """Send invalid requests and record the first that goes unanswered: an unknown service, `service` without its
+        required fields, and undecodable bytes."""
         sender = self.sender
         for_unknown_service = sender.encode_request(_UNKNOWN_SERVICE, {}, sender.clock)
         without_fields = sender.encode_request(service, {}, sender.clock)
@@ -160,7 +160,7 @@ class ProgramCaller:
         return reply
 
     def _failure_of_request(self, service: str, data: dict[str, object]) -> _Failure | None:
-        """Send a request once, and return how it has failed; None if the program has accepted it."""
+        """Send a request once; return the failure, or None if it was accepted."""
         if not self.is_alive:
             self.restart()
         since = self._recorder.now

@@ -1,9 +1,8 @@
-"""Starts the copies of a student's server for its check, on one host or on a host each (see `network`).
+"""Starts the copies of a student's server, on one shared host or on separate hosts (see `network`).
 
-A server that was written for a compose file needs a host of its own: its copies bind the same ports. A server that was
-written for one computer needs the opposite: it looks for the others at 127.0.0.1. So the first copy starts on its own
-host. If it then only tries to connect to its own loopback, it is started again, and all copies share the checker's
-host.
+A server written for Compose needs its own host, because its copies bind the same ports. A server written for a single
+computer needs the opposite, because it expects its peers at 127.0.0.1. The first copy starts on its own host. If it
+only tries to connect to its own loopback, it is restarted and all copies share the checker's host.
 
 Most servers connect to the broker. Some listen on the broker's port themselves. The checker then *dials* them: it
 connects its stand-in broker to that port.
@@ -24,10 +23,11 @@ START_SECONDS = 60.0
 DISCONNECT_SECONDS = 10.0
 """Maximum wait until the connection of a killed copy has closed."""
 OWN_PORT_SECONDS = 4.0
-"""A server that listens on a port of the broker, and has not connected to it after this time, serves clients itself."""
+"""A server that listens on a broker port and hasn't connected to the broker by this time is serving clients
+directly."""
 BROKER_PORTS = (5555, 5556)
 REFUSED_CONNECTIONS_MIN = 2
-"""ZeroMQ tries again and again, so a copy that looks for the others at 127.0.0.1 is refused more than once."""
+"""ZeroMQ keeps retrying, so a copy that expects its peers at 127.0.0.1 is refused more than once."""
 
 
 class CopyHooks(NamedTuple):
@@ -51,7 +51,7 @@ class ServerCopies:
         self._hooks = hooks
         self._recorder = recorder
         self._starting = 1
-        """The copy that was started last. On one host, a new connection is taken to be from it."""
+        """The most recently started copy. On a shared host, new connections are attributed to it."""
         self._dialled: set[int] = set()
         """The copies to which the checker has connected itself."""
 
@@ -69,7 +69,7 @@ class ServerCopies:
         recorder = self._recorder
         is_connected = self._hooks.is_connected
         self._starting = number
-        # After a restart, the connection of the killed process must not be taken for that of the new one.
+        # After a restart, don't mistake the killed process's connection for the new one's.
         recorder.wait(DISCONNECT_SECONDS, lambda _record: not is_connected(number))
         program = self._hooks.launch(number, 1 if self.share_files else number)
         dial_deadline = None

@@ -11,7 +11,7 @@ The checker plays the broker, so it can write to one copy and read from another.
     clock                   how far a clock was off `before` and `after` they had time to correct it
     election                the announcements after the coordinator was killed
 
-An action's `doubt` is a reason why the check itself may have caused a failure. The rule then gives no verdict.
+An action's `doubt` is a reason why the checker itself may have caused a failure. The rule then gives no verdict.
 
 `ServerGroup` starts, stops and asks the copies, also for `server_steps`. `GroupSteps` has the steps.
 """
@@ -43,7 +43,7 @@ from coreto.wire.publication import SERVERS_TOPIC
 NAME_SECONDS = 2.0
 """Maximum wait until a copy has asked for its rank, before the next one starts."""
 ASK_AGAIN_SECONDS = 0.25
-"""Seconds between two requests to a copy while the checker waits for something."""
+"""Polling interval for requests to a copy."""
 REPLICATION_SECONDS = 35.0
 """Maximum wait until all copies have what was sent to one of them. Some servers exchange their data every 30 s."""
 CLOCK_SECONDS = 25.0
@@ -51,8 +51,8 @@ CLOCK_SECONDS = 25.0
 ELECTION_SECONDS = 45.0
 """Maximum wait for a new coordinator. Many servers notice a dead one only after 20 to 35 s."""
 NOTICE_SECONDS = 5.0
-"""A copy runs at least this long before it is killed. Otherwise the others may not have noticed its start. One of them
-would then still take itself for the coordinator, and would have nothing new to announce after the kill."""
+"""Minimum uptime before a copy is killed, so the others notice that it started. Otherwise one of them might still
+consider itself the coordinator, and have nothing new to announce after the kill."""
 SETTLE_SECONDS = 1.5
 """The election is over if no other name is announced for this time."""
 SETTLE_ROUNDS = 6
@@ -61,7 +61,7 @@ CLOCK_ERROR_SECONDS = 5.0
 """Seconds by which the checker sets a server's clock ahead."""
 FILE_BYTES_MAX = 50_000_000
 FILES_MAX = 5000
-"""Larger or further files are not searched for messages."""
+"""Limits on the size and number of files searched for messages."""
 
 
 class ServerGroup:
@@ -87,7 +87,7 @@ class ServerGroup:
             number: ProgramCaller(sender, recorder, partial(copies.start, number))
             for number, sender in broker.senders.items()
         }
-        suffix = 7300 + seed % 100  # unusual names, because groups hand in the files of their own tests
+        suffix = 7300 + seed % 100  # unusual names, because submissions include the group's own test data
         self.user = f"ana{suffix}"
         self.other = f"bia{suffix}"
         self.channel = f"geral{suffix}"
@@ -98,7 +98,7 @@ class ServerGroup:
             network.watchers.append(self.sniffer.on_packet)
 
     def start_all(self) -> None:
-        """Start the copies one after the other. If a later one cannot run, go on with the first alone."""
+        """Start the copies in sequence. If a later one fails, continue with only the first."""
         recorder = self._recorder
         network = self.copies.network
         if len(self.callers) > 1:
@@ -126,7 +126,7 @@ class ServerGroup:
             recorder.record_action("copy", name=str(number))
 
     def _start(self, number: int) -> None:
-        """Start a copy. The name that then appears in the reference's list is taken to be the name of this copy."""
+        """Start a copy, and assume that the next new name in the reference's list belongs to it."""
         reference = self.reference
         known_names = set(reference.rows) - reference.dead
         self.callers[number].restart()
@@ -162,7 +162,7 @@ class ServerGroup:
         return [caller for caller in self.callers.values() if caller.is_alive]
 
     def token(self) -> str:
-        """Return a word that no message has had."""
+        """Return a word not used in any earlier message."""
         self._token_count += 1
         return f"caju{self._token_count:04}x"
 
@@ -172,7 +172,7 @@ class ServerGroup:
         return token if caller.accepts("publish", user=self.user, channel=self.channel, message=token) else ""
 
     def register_names_everywhere(self) -> None:
-        """Tell every copy the user and the channel, so that it accepts messages even without replication."""
+        """Register the user and channel with every copy, so that each accepts messages even without replication."""
         for caller in self.live_callers()[1:]:
             for service, fields in (("login", {"user": self.user}), ("channel", {"channel": self.channel})):
                 caller.ask(service, **fields)
@@ -180,8 +180,8 @@ class ServerGroup:
     def keep_busy(self, seconds: float, condition: Callable[[ProgramRecord], object], *, messages: int) -> bool:
         """Send messages to all copies until `condition` returns a true value; return False if that takes too long.
 
-        The assignment ties heartbeats and requests for the time to the number of client messages, so an idle server
-        may do nothing. Each copy first gets up to `messages` without a pause, and then slower ones for `seconds`.
+        The assignment ties heartbeats and time requests to the number of client messages, so an idle server may do
+        nothing. Each copy first gets up to `messages` without a pause, and then slower ones for `seconds`.
         """
         recorder = self._recorder
         for _message in range(messages):
@@ -210,8 +210,8 @@ class ServerGroup:
         return sum(refused_connections(caller.program.pid) for caller in self.live_callers() if caller.program)
 
     def reason_for_doubt(self, refused_before: int) -> str:
-        """Return why a message that never came may not be the server's fault, or an empty string. That is so if the
-        copies' connections were refused since `refused_before`, an earlier result of `refused_connections`."""
+        """Return why a missing message may not be the server's fault, or an empty string. There is doubt if the copies
+        have had connections refused since `refused_before`, an earlier result of `refused_connections`."""
         if self.refused_connections() <= refused_before:
             return ""
         return _(
@@ -227,7 +227,7 @@ class GroupSteps:
         self._group = group
         self._recorder = recorder
         self._sync_interval = job.edition.numbers.sync_messages or 10
-        """A server must ask the coordinator for the time once in this many messages."""
+        """The required number of messages between a server's time requests to the coordinator."""
         self._has_users = "users" in job.edition.demands
 
     # Replication.
@@ -252,7 +252,7 @@ class GroupSteps:
             self._recorder.record_action("missed", **self._write_and_find_gap([last], REPLICATION_SECONDS / 2))
 
     def share_files(self) -> None:
-        """If nothing was replicated, try whether the server relies on one volume for all copies."""
+        """If nothing was replicated, test whether the copies rely on a shared volume."""
         group = self._group
         spread = self._recorder.snapshot().actions("spread")
         if not spread or spread[-1].details["missing"] not in ("users", "channels"):
@@ -316,15 +316,15 @@ class GroupSteps:
                 reply = caller.ask(kind)
                 if reply is None or name not in (listed_names(reply) or ()):
                     yield kind
-            # A message is looked for in the files. They may be compressed, so it counts as missing only if it can be
-            # found in the files of the first copy.
+            # Search the files for the message. They may be compressed, so it counts as missing only if the same search
+            # finds it in the first copy's files.
             elif _has_stored(first, name) and not _has_stored(caller, name):
                 yield kind
 
     # Clocks.
 
     def watch_clocks(self) -> None:
-        """Send messages until the copies exchange the time. If a copy lets the checker set its clock, set it wrong."""
+        """Send messages until the copies exchange the time. If a copy lets the checker set its clock, skew it."""
         group = self._group
         recorder = self._recorder
         network = group.copies.network
@@ -408,7 +408,7 @@ class GroupSteps:
         # Without a known coordinator, the first and the last copy are likeliest. One copy must survive.
         ends = [all_copies[0], all_copies[-1]][: len(all_copies) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
-        # Whether a second round is worth its time: the servers have shown that they have a coordinator, or are two.
+        # A second round is worthwhile if there are signs of a coordinator, or only two servers.
         has_signs = bool(coordinator or group.sniffer.time_exchange(record)) or len(all_copies) == 2
         killed, announcements = self._kill_and_listen(victims)
         if not announcements and not is_certain and (has_signs or group.copies.network is None):
@@ -497,7 +497,7 @@ def _files(root: Path) -> Iterator[Path]:
 
 
 def file_sizes(root: Path) -> dict[Path, tuple[int, int]]:
-    """Return the size and the time of the last change of each file that a program can write."""
+    """Return the size and modification time of each file that a program can write."""
     sizes = {}
     for path in _files(root):
         with contextlib.suppress(OSError):

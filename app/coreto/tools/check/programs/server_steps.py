@@ -11,7 +11,7 @@ The rules in `rules/server_rules.py` and `rules/group_rules.py` judge the action
     working, asked everything,   these only say that a step was completed: `_begin`, `_ask_the_impossible` and
     poisoned                     `_send_harmful_requests`
 
-An action's `doubt` is a reason why the check itself may have caused a failure. The rule then gives no verdict.
+An action's `doubt` is a reason why the checker itself may have caused a failure. The rule then gives no verdict.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class ServerSteps:
         yield CheckStep(self._send_harmful_requests, {"S13"}, tries=1)
 
     def _begin(self) -> None:
-        """Start the copies, and send the requests on which all others build."""
+        """Start the copies and send the requests that later steps depend on."""
         group = self._group
         first = self._first
         group.start_all()
@@ -115,7 +115,7 @@ class ServerSteps:
     def _ask_the_impossible(self) -> None:
         """Send requests that a server should refuse, and record its replies."""
         user = self._group.user
-        # Each with its description, the demand that makes it a test, its service and its fields.
+        # Tuples of (description, requirement that enables the test, service, fields).
         requests: list[tuple[str, str, str, dict[str, str]]] = [
             (
                 _("a message to a channel that does not exist"),
@@ -162,7 +162,7 @@ class ServerSteps:
             recorder.scaled_timeout(SAVE_SECONDS), lambda _record: is_on_disk(root, token or group.channel)
         )
         screen = first.program.screen
-        # Some servers save only when they are asked to exit. One that has not saved yet gets that chance.
+        # Some servers save only on graceful shutdown, so give that chance to any that haven't saved yet.
         for number in group.callers:
             group.stop(number, gently=not was_saved)
         has_grown = file_sizes(root) != sizes
@@ -193,7 +193,7 @@ class ServerSteps:
         return ""
 
     def _send_harmful_requests(self) -> None:
-        """Try to create a channel named like the servers' own topic, and to pass on a huge clock value."""
+        """Try to create a channel named after the servers' own topic, and to inject a huge Lamport timestamp."""
         first = self._first
         reply = first.ask_unspecified(
             first.sender.encode_request("channel", {"channel": "servers"}, first.sender.clock)
@@ -207,7 +207,7 @@ class ServerSteps:
 
 
 def _has_heartbeats(record: ProgramRecord) -> bool:
-    """Whether some server's name is in two heartbeats."""
+    """Whether any server has sent two heartbeats."""
     requests = map(body_of, record.messages("reference", sent=True))
     names = [server_name(content.data) for content in requests if content.service == "heartbeat"]
     return len(set(names)) < len(names)

@@ -30,12 +30,12 @@ _WINDOWS_SEPARATOR = re.compile(r"(?<=[\w.])\\(?=[\w.*])")
 _CLASS_PATH = re.compile(r"""(\s(?:-cp|-classpath|--class-path)\s+)("[^"]*"|'[^']*'|\S+)""")
 """Matches Java's option for the class path, and its value."""
 _PYTHON = re.compile(r"(^|&&|;|\|\|)(\s*)(?:py(?:\.exe)?(?: -3[\d.]*)?|python(?:\.exe)?)(?=\s)")
-"""Matches `py`, `py -3` or `python.exe` and their like at the start of a command."""
+"""Matches `py`, `py -3`, `python.exe` and similar at the start of a command."""
 _WINDOWS_ONLY = (".bat", ".cmd", ".ps1", ".exe")
 _CACHES = ("XDG_CACHE_HOME", "npm_config_cache", "GOCACHE", "DOTNET_CLI_HOME", "TMPDIR")
-"""Variables that name a folder in which tools write while they run."""
+"""Environment variables for the cache folders that tools write to."""
 _INSTALLED = ("PIP_TARGET", "GOMODCACHE", "GRADLE_USER_HOME", "NUGET_PACKAGES", "CARGO_HOME")
-"""Variables that name a folder in which a build installs libraries."""
+"""Environment variables for the folders where builds install dependencies."""
 
 
 class CommandError(Exception):
@@ -64,7 +64,7 @@ def split_command(command: str | tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _from_windows(line: str) -> str:
-    """Return a command line from Windows as Linux needs it: its class paths, its backslashes, and `py` for Python."""
+    """Convert a Windows command line for Linux: class paths, backslashes and the `py` launcher."""
 
     def class_path(match: re.Match[str]) -> str:
         paths = match[2].strip("\"'").replace(";", ":").replace("\\", "/")
@@ -113,9 +113,9 @@ def runnable_command(arguments: Sequence[str], folder: Path, environment: Mappin
 
 
 def program_environment(temporary: str, libraries: str) -> dict[str, str]:
-    """Return the environment in which a program prints without delay, in UTF-8 and without colours.
+    """Return an environment that makes a program's output unbuffered, UTF-8 and uncoloured.
 
-    Tools write their caches to the folder `temporary`. If there is a folder `libraries`, builds install there.
+    Tool caches go in `temporary`. Builds install into `libraries`, if given.
     """
     variables = system_environment()
     variables |= {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8", "TERM": "dumb", "NO_COLOR": "1"}

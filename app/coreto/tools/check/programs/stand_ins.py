@@ -1,8 +1,8 @@
-"""What a student's server talks to during its check: stand-ins for the broker, the proxy and the reference.
+"""Stand-ins for the broker, proxy and reference that a student's server talks to during its check.
 
-A *stand-in* is a small imitation of a role, which records the messages that pass through it. The messages that the
-copies send straight to each other pass no stand-in, so a `PacketSniffer` looks at their packets. Entries of the record
-are made with `time=0.0`, because the recorder sets the time.
+A *stand-in* is a minimal fake of a role that records the messages passing through it. Direct traffic between copies
+bypasses the stand-ins, so a `PacketSniffer` inspects those packets. Record entries are created with `time=0.0` because
+the recorder sets the time.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ PACKETS_MAX = 2000
 """Maximum packets of each kind that are kept."""
 
 _CLOCK = re.compile(rb'service(\xa5|": ?")clock\b')
-"""Matches `"service": "clock"`, the assignment's request for the time or its reply, in MessagePack or JSON. In
-MessagePack, the bytes a0 to bf begin a short string; a5 begins one of five letters."""
+"""Matches `"service": "clock"`, the assignment's time request or its reply, in MessagePack or JSON. In MessagePack, the
+bytes a0 to bf begin a short string; a5 begins one of five letters."""
 _TIME = re.compile(
     rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(%b)'
     rb'|\xa4time|"time"' % WORDS["time request"].encode(),
@@ -49,10 +49,10 @@ _TIME = re.compile(
 as `clock` or `hora`, or else the string `time`. The short keys `op` and `cmd` count only at the start of a word."""
 _NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd1]..)", re.S)
 """Matches a MessagePack number after its key. Numbers are removed before `_TIME` is searched for, because the bytes of
-a timestamp now and then happen to spell a short word."""
+a timestamp occasionally happen to spell a short word."""
 
 LATE_SECONDS = 2.0
-"""The first heartbeat within this time after a kill may have been on its way already, so it does not count."""
+"""Ignore the first heartbeat within this time after a kill: it may already have been in flight."""
 
 
 class StandInProxy(Worker):
@@ -79,16 +79,16 @@ class StandInProxy(Worker):
 
 
 class StandInReference(Worker):
-    """A reference that suits any server.
+    """A permissive reference that works with any server.
 
-    It lists a server until the checker kills it, however rare its heartbeats are. Whatever else a server tells about
-    itself, such as its port, comes back in the list, as it would from the group's own reference.
+    It lists a server until the checker kills it, however rarely it sends heartbeats. Any extra fields that a server
+    reports, such as its port, are echoed in the list, as the group's own reference would do.
     """
 
     def __init__(self, context: Context, binds: Sequence[str], recorder: CheckRecorder) -> None:
         super().__init__("reference", context)
         self.rows: dict[str, dict[str, Any]] = {}
-        """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
+        """Each server's entry, in rank order. Safe to read from other threads: it is replaced, never mutated."""
         self.dead: set[str] = set()
         """The names of the killed servers, which `list` leaves out."""
         self._killed_at: dict[str, float] = {}
@@ -186,8 +186,8 @@ class PacketSniffer:
     """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
 
     def __init__(self, is_with_reference: Callable[[TcpSegment], bool]) -> None:
-        """`is_with_reference` tells by its addresses whether a packet goes to or comes from the reference. The record
-        cannot tell that, because a packet is seen before the reference has recorded its message."""
+        """`is_with_reference` uses a packet's addresses to identify traffic to or from the reference. The record can't
+        be used for this, because packets are seen before the reference records their messages."""
         self._is_with_reference = is_with_reference
         self._ranks: list[TcpSegment] = []
         self._times: list[bytes] = []
@@ -207,8 +207,8 @@ class PacketSniffer:
         return ""
 
     def time_exchange(self, record: ProgramRecord) -> str:
-        """Return `clock` if the copies exchange the time as the assignment says, `other` if they do in other words, and
-        else an empty string."""
+        """Return `clock` if the copies exchange the time as the assignment specifies, `other` if they use different
+        names, and an empty string otherwise."""
         payloads = list(self._times)
         if not payloads:
             return ""

@@ -1,10 +1,10 @@
-"""Runs the steps of the check of one program.
+"""Runs the steps of a program check.
 
-A step does something to the program, such as withholding a reply, and records what happened. The rules judge that
-record. Two precautions keep the check from blaming a program for the checker's circumstances:
+A step does something to the program, such as withholding a reply, and records the outcome for the rules. Two
+precautions keep a program from being blamed for the checker's environment:
 
 - If a rule fails while the computer is busy, its step is repeated, and only the last attempt counts.
-- If the computer is too slow, or the check's limits end the program, the action "untried" names the rules of all
+- If the computer is too slow, or the checker's limits end the program, the action "untried" names the rules of all
   steps that were not completed. These rules cannot be `ok`.
 """
 
@@ -20,7 +20,7 @@ from coreto.tools.check.programs.report import RULES, CheckJob, needed_rules
 from coreto.tools.check.rules.judging import judge
 
 TRIES = 2
-"""Attempts of one step on a busy computer."""
+"""Maximum attempts per step on a busy computer."""
 GARBAGE = b"\xc1\xff\x00\xfe no message"
 """Bytes that are neither MessagePack nor JSON: both forbid c1 as the first byte."""
 CLOCK_JUMP = 1000
@@ -29,7 +29,7 @@ program's next message shows whether it adopts a received value."""
 
 
 class _OurFaultError(Exception):
-    """Raised if the check's own limits or environment have ended a program."""
+    """Raised if the checker's own limits or environment killed a program."""
 
 
 class CheckStep(NamedTuple):
@@ -43,7 +43,7 @@ class CheckStep(NamedTuple):
 
 
 def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorder) -> None:
-    """Run the steps that the job's rules need. Raise `StuckError` if the check cannot go on."""
+    """Run the steps that the job's rules need. Raise `StuckError` if the checker cannot go on."""
     remaining = iter(steps)
     for step in remaining:
         try:
@@ -71,7 +71,7 @@ def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) 
 
 
 def _run_step(step: CheckStep, recorder: CheckRecorder) -> None:
-    """Run a step. If the check's own limits or environment ended a program meanwhile, the step proves nothing."""
+    """Run a step. It is inconclusive if the checker's own limits or environment kill a program meanwhile."""
     recorder.begin_step()
     started_at = recorder.now
     try:

@@ -1,5 +1,5 @@
-"""Reads a `check.toml`: the commands that build and start a group's programs, and the answers to the questions that the
-programs ask. For example:
+"""Reads a `check.toml`: the commands that build and start a group's programs, and the answers to their prompts. For
+example:
 
     [client]
     run = "python client.py {broker}"
@@ -82,7 +82,7 @@ def read_submission(folder: Path) -> Submission | None:
 
 
 def _problems(part: ProgramSection) -> Iterator[tuple[str, str]]:
-    """Yield each key of a program that cannot be used, with the reason."""
+    """Yield each invalid key in a program's section, with the reason."""
     for key, command in (("run", part.run), ("build", part.build)):
         try:
             if not any(split_command(command)) and key == "run":

@@ -22,8 +22,7 @@ Goal = Literal["login", "join", "write", "direct", "create", "users", "channels"
 """Log in, join a channel, write to a channel, send a direct message, create a channel, or list users or channels."""
 
 _OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])(?!:\d)\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
-"""A line of a menu: a number or letter, punctuation, and words. A line that begins with a time, as in `12:30`, is not
-one."""
+"""Matches a menu line: a number or letter, punctuation, then words. Excludes lines that start with a time (`12:30`)."""
 _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[][^>\]]+[>\]])*)(.*)$", re.IGNORECASE)
 """A line in a list of commands: the command, its arguments in brackets, and a description."""
 _QUESTIONS = {f"{{{name}}}": pattern(f"asks for {name}") for name in ("other", "text", "channel", "user")}
@@ -34,7 +33,7 @@ _ASKS_FOR_CHOICE = pattern("asks for a choice")
 _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
 """A short line that ends like a question or a prompt."""
 _OPEN_PROMPT = re.compile(r"[>$»]$")
-"""The end of a prompt that takes any input, such as `>`, and so asks nothing in particular."""
+"""Matches the end of a generic prompt such as `>`, which asks for nothing in particular."""
 
 
 def fill_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
@@ -45,19 +44,19 @@ def fill_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
 
 
 def open_question(screen: str) -> str:
-    """Return the question with which the output ends; an empty string if it ends with a bare prompt or other text."""
+    """Return the question at the end of the output, or an empty string if it ends with a bare prompt or other text."""
     last = screen.strip().rpartition("\n")[2].strip()
     return last if _PROMPT.match(last) and not _OPEN_PROMPT.search(last) else ""
 
 
 def _glued_options(lines: Sequence[str]) -> dict[str, str]:
-    """Return the options that a numbered menu seems to lack, because another thread printed into their lines:
+    """Recover numbered menu options that were garbled by another thread's output:
 
         1 - Listar canais
         [bia] oi2 - Enviar mensagem
         3 - Sair
 
-    A missing number is looked for in the lines next to the menu's, followed by the menu's own separator.
+    Search the lines around the menu for each missing number followed by the menu's separator.
     """
     matches = {index: match for index, line in enumerate(lines) if (match := _OPTION.match(line))}
     numbered = {index: match for index, match in matches.items() if match[1].isdigit()}
@@ -78,12 +77,11 @@ class Typist:
     """Answers the questions of one running program."""
 
     def __init__(self, script: Sequence[Sequence[str]], placeholders: Mapping[str, str]) -> None:
-        """`script` contains the questions, each with its answers in order. `placeholders` contains the values of the
-        placeholders."""
+        """`script` lists the prompts, each with its answers in order."""
         self._script = [(question, list(answers)) for question, *answers in script if answers]
         self._placeholders = placeholders
         self._menu: dict[str, str] = {}
-        """What to type for each option that the program has shown, by its description. Some show their menu once."""
+        """The input for each option seen so far, keyed by description. Some programs show their menu only once."""
         self.has_chosen = False
         """Whether an option was typed for the current goal."""
 
@@ -99,13 +97,13 @@ class Typist:
         return None if answer is None else fill_placeholders(answer, placeholders)
 
     def offers(self, screen: str, goal: Goal) -> bool:
-        """Whether the program has shown an option for this goal. Without any menu, a direct message is tried all the
-        same, as `@name text`. With answers from `check.toml`, no option is chosen, so none counts as offered."""
+        """Whether the program has shown an option for this goal. With no menu, a direct message is still tried as
+        `@name text`. Scripted answers from `check.toml` bypass menus, so nothing counts as offered."""
         self._read_menu(screen)
         return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
     def _scripted_answer(self, screen: str) -> str | None:
-        """Return the next answer to the question that stands last on the screen. The last answer is used again."""
+        """Return the next answer to the last prompt on screen, repeating the final answer once they run out."""
         positions = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
         position, number = max(positions)
         if position < 0:
@@ -144,7 +142,7 @@ class Typist:
         return option
 
     def _plain_line(self, goal: Goal) -> str | None:
-        """Return what to type into a client that takes every line for a message; None for other goals."""
+        """Return the input for a client that treats every line as a message; None for other goals."""
         return {"write": "{text}", "direct": "@{other} {text}"}.get(goal)
 
     def _read_menu(self, screen: str) -> None:
