@@ -1,4 +1,4 @@
-"""Every rule by its number: those for programs, then those for systems."""
+"""All program and system rules, indexed by number."""
 
 from __future__ import annotations
 

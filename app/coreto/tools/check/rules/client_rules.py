@@ -1,11 +1,11 @@
-"""The rules for the requests of a student's client: their form, their Lamport clocks and their order.
+"""Rules for a student client's requests: their format, Lamport timestamps and order.
 
-Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the client's
-messages, and the actions that `programs/client_steps.py` lists, such as "working". `body_of` gives a request as the
-client wrote it, and `meaning_of` with the assignment's names.
+Each `Rule` is defined after its check function (see `judging`). The functions read the client's messages and the
+actions listed in `programs/client_steps.py`, such as "working". `body_of` returns a request as sent; `meaning_of`
+translates it to the assignment's names.
 
-A request's `connection` looks like `2:00ab`: the number of the client's start, and the id of its socket. So the part
-before the colon identifies one process.
+A request's `connection` looks like `2:00ab`: the client's start count, then its socket id. The part before the colon
+therefore identifies a process.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ from coreto.wire.names import printable
 from coreto.wire.request_readers import READERS
 
 ROUNDS_TO_ONE_MAX = 6
-"""A bot that sends more bursts than this in a row to one channel does not choose at random. The check offers 8
-channels, so chance picks the same one 7 times in a row in about 4 of a million cases."""
+"""A bot that sends more consecutive bursts than this to one channel is not choosing randomly. With the checker's 8
+channels, the odds of picking the same one 7 times in a row are about 4 in a million."""
 
 
 def _requests(record: ProgramRecord) -> list[ProgramMessage]:
@@ -47,7 +47,7 @@ def _requests(record: ProgramRecord) -> list[ProgramMessage]:
 
 
 def _is_one_map(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each request is one frame: a MessagePack map with `service` and `data`."""
+    """Check that each request is one frame: a MessagePack map with `service` and `data`."""
     for message in _requests(record):
         content = body_of(message)
         if len(message.frames) != 1:
@@ -73,7 +73,7 @@ C1 = Rule(
 
 
 def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that services and fields have the assignment's names, and that the fields are text."""
+    """Check that services and fields have the assignment's names, and that the fields are text."""
     requests = _requests(record)
     used_services = {body_of(message).service for message in requests}
     for message in requests:
@@ -133,8 +133,8 @@ C2 = Rule(
 
 
 def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each request has `timestamp` and `clock`. If any request has a clock, a failure here does not keep the
-    rules about clocks from being judged."""
+    """Check that each request has `timestamp` and `clock`. A failure doesn't block the clock rules as long as some
+    request has a clock."""
     for message in _requests(record):
         content = body_of(message)
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
@@ -160,7 +160,7 @@ C3 = Rule(
 
 
 def _has_whole_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that `clock` is a whole number from 0 to `CLOCK_MAX`."""
+    """Check that `clock` is an integer from 0 to `CLOCK_MAX`."""
     for message in _requests(record):
         value = body_of(message).data.get("clock")
         number = number_at(body_of(message))
@@ -188,9 +188,9 @@ C4 = Rule(
 
 
 def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each request has a higher clock value than the one before, and does not just repeat a reply's."""
+    """Check that each request's Lamport timestamp exceeds the previous one and isn't just copied from a reply."""
     calls = record.calls("broker")
-    # If a client opens a new connection for each request, the order shows only in that it waited for each reply.
+    # If a client reconnects for each request, the only evidence of order is that it waited for each reply.
     pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
     if not pairs:
         raise NotSeenError
@@ -215,8 +215,8 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _is_in_order(before: RequestAndReply, after: RequestAndReply) -> bool:
-    """Whether the client certainly sent these requests in this order. That is so on one connection, and for a request
-    after one whose reply was withheld. Otherwise, two threads with a socket each may have overtaken each other."""
+    """Whether the client definitely sent these requests in this order: they share a connection, or the first one's
+    reply was withheld. Otherwise, two threads with separate sockets may have raced."""
     first = before.request
     second = after.request
     is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
@@ -237,7 +237,7 @@ C5 = Rule(
 
 
 def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a request's clock value is above that of the reply before it, where that reply was ahead."""
+    """Check that a request's Lamport timestamp exceeds the preceding reply's whenever that reply was ahead."""
     calls = record.calls("broker")
     has_compared = False
     for before, after in _next_on_connection(calls):
@@ -262,9 +262,9 @@ def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _next_on_connection(calls: list[RequestAndReply]) -> Iterator[tuple[RequestAndReply, RequestAndReply]]:
-    """Yield each pair of requests of which the second certainly followed the reply to the first.
+    """Yield request pairs where the second was definitely sent after the reply to the first.
 
-    That is so on one connection. It is also so for a client that opens a new connection for each request.
+    This holds within one connection, and for a client that reconnects for each request.
     """
     has_connection_per_request = len({call.request.connection for call in calls}) == len(calls)
     last_calls: dict[str, RequestAndReply] = {}
@@ -296,7 +296,7 @@ C6 = Rule(
 
 
 def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client adopts the clock value of a publication, which the checker has set far ahead.
+    """Check that the client adopts the clock value of a publication, which the checker has set far ahead.
 
     The action "lead shown" says that the client showed that publication, and sent a message after the time `since`.
     """
@@ -309,7 +309,7 @@ def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
         ]
         publication_clock = number_at(body_of(publications[0])) if publications else None
         if publication_clock is None:
-            raise NotApplicableError  # the client reads a format in which the place of the clock is unknown
+            raise NotApplicableError  # we don't know where the clock goes in this client's format
         request_clock = max((number_at(body_of(request)) or 0 for request in later_requests), default=0)
         if later_requests and request_clock <= publication_clock:
             sentence = _(
@@ -341,7 +341,7 @@ C7 = Rule(
 
 
 def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client logs in before it writes, and writes under that name."""
+    """Check that the client logs in before it writes, and writes under that name."""
     names: set[str] = set()
     for message in _requests(record):
         content = meaning_of(message)
@@ -355,7 +355,7 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
         # "None" stands for a login without `user`; the client's name is then unknown.
         elif content.service in WRITES and isinstance(name, str) and "None" not in names:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
-                continue  # the checker may have typed another name than the program asked for
+                continue  # the checker may have answered the prompt with the wrong name
             sentence = _(
                 "You logged in as {names}, but wrote as {writer}.", names=_name_list(names), writer=printable(name)
             )
@@ -382,7 +382,7 @@ C8 = Rule(
 
 
 def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client subscribes to its user's name, and to the channel that it joins."""
+    """Check that the client subscribes to its user's name, and to the channel that it joins."""
     logins = [
         request
         for request in _requests(record)
@@ -394,7 +394,7 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
     topics = record.topics()
     working = record.actions("working")[0]
     if not is_covered(name, topics):
-        # A client that took its login for failed may rightly not subscribe.
+        # A client that thinks its login failed is right not to subscribe.
         if complaint := COMPLAINT.search(record.output(logins[-1].time, working.time)):
             line = complaint.string[complaint.start() :].partition("\n")[0]
             raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
@@ -450,7 +450,7 @@ def bot_rounds(record: ProgramRecord) -> list[list[ProgramMessage]]:
 
 
 def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a bot keeps running, and sends whole bursts of messages to existing channels that it picks anew."""
+    """Check that a bot keeps running, sends complete bursts, and picks an existing channel for each."""
     rounds = bot_rounds(record)
     bot = record.actions("bot")[0]
     observation = record.actions("bot watched")[0]
@@ -497,7 +497,7 @@ C16 = Rule(
 
 
 def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client neither exits on a correct reply, nor needs other words in it."""
+    """Check that the client neither exits on a correct reply nor expects different wording."""
     for action in record.actions("other replies"):
         sentence = _(
             "The client does not understand the reply to '{service}'. It works with replies in other words.",
@@ -529,4 +529,4 @@ C17 = Rule(
 )
 
 CLIENT_RULES = (C1, C17, C2, C3, C4, C5, C6, C8, C9, C10, C7, C11, C12, C13, C14, C15, C16)
-"""Each rule comes after those that it needs."""
+"""In dependency order."""

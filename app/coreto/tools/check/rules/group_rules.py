@@ -1,8 +1,8 @@
-"""The rules for what several copies of a student's server do together: heartbeats, clocks, election and replication.
+"""Rules for cooperation between copies of a student's server: heartbeats, clocks, election and replication.
 
-Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
-`programs/server_group_steps.py` records and lists, and "listened", which says that the checker has waited for
-heartbeats. The rules S2 and S7 in `needs` are that the server accepts valid requests, and reports to the reference.
+Each `Rule` is defined after its check function (see `judging`). The functions read the actions listed in
+`programs/server_group_steps.py`, plus "listened" (the checker waited for heartbeats). `needs` refers to S2 (the server
+accepts valid requests) and S7 (it reports to the reference).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ CHANGES_MAX = 4
 
 
 def _require_certainty(action: CheckerAction) -> None:
-    """Raise `NotSeenError` if the action has a `doubt`: a reason why the check itself may have caused the failure."""
+    """Raise `NotSeenError` if the action has a `doubt`: a reason why the checker itself may have caused the failure."""
     if action.details["doubt"]:
         raise NotSeenError(action.details["doubt"])
 
@@ -38,7 +38,7 @@ def _actions_with_several_copies(record: ProgramRecord, name: str) -> list[Check
 
 
 def _reports_to_reference(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the server asks the reference for its rank, and sends repeated heartbeats with `user` and `clock`."""
+    """Check that the server asks the reference for its rank, and sends repeated heartbeats with `user` and `clock`."""
     action = record.actions("listened")[0]
     requests = record.messages("reference", sent=True)
     heartbeat_names = [
@@ -84,8 +84,8 @@ S7 = Rule(
 
 
 def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a clock which the checker has set wrong gets corrected. If the server does not let the checker set its
-    clock, judge only that the copies ask each other for the time."""
+    """Check that a clock skewed by the checker gets corrected. If the server's clock can't be set, check only that the
+    copies ask each other for the time."""
     for action in record.actions("clock"):
         if abs(float(action.details["after"])) > CLOCK_TOLERANCE_SECONDS:
             yield Violation(
@@ -131,7 +131,7 @@ S8 = Rule(
 
 
 def _elects(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the copies announce one new coordinator after the checker has killed the old one."""
+    """Check that the copies announce one new coordinator after the checker has killed the old one."""
     action = _actions_with_several_copies(record, "election")[0]
     names = [coordinator_in(message) for message in action.evidence]
     if not names:
@@ -175,11 +175,11 @@ S9 = Rule(
 
 
 def _replicates(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each copy has the data of the others in its own files, also after it was down."""
+    """Check that each copy stores the others' data in its own files, even after an outage."""
     action = _actions_with_several_copies(record, "spread")[0]
     if record.actions("shares files"):
         sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
-        # Only one of these two counts: the first if the edition has that demand, and else the second.
+        # Only one of these counts: the first if the edition has that requirement, otherwise the second.
         yield Violation(sentence, demand="own-files")
         yield Violation(sentence, result="fragile")
     elif action.details["missing"]:

@@ -1,15 +1,15 @@
 """Applies the rules to the record of one student's program, and returns their verdicts.
 
-A rule's function reads a `ProgramRecord`: the program's messages and output, and the checker's actions. What the
-function does decides the result:
+A rule's function reads a `ProgramRecord`: the program's messages and output, and the checker's actions. Its behaviour
+determines the result:
 
-    it yields nothing                ok
-    it yields a `Violation`          the rule's usual result, mostly wrong; of several, the clearest comes first
-    it raises `NotSeenError`         no verdict: the check never reached the situation that the rule is about
-    it raises `NotApplicableError`   the rule is left out of the report
+    yields nothing                ok
+    yields a `Violation`          the rule's default result, usually wrong; yield the clearest violation first
+    raises `NotSeenError`         no verdict: the situation that the rule tests never arose
+    raises `NotApplicableError`   the rule is omitted from the report
 
-A violation is wrong only if it breaks a demand of the edition; otherwise it is ignored. A rule is "not reached" if one
-of the rules in its `needs` has failed, or has no verdict.
+A violation is wrong only if it breaks one of the edition's requirements; otherwise it is ignored. A rule is "not
+reached" if any rule in its `needs` failed or has no verdict.
 """
 
 from __future__ import annotations
@@ -30,21 +30,21 @@ class Violation(msgspec.Struct, frozen=True):
     """One way in which a program breaks a rule."""
 
     sentence: str
-    """A sentence about what happened, with the values."""
+    """What happened, including the observed values."""
     evidence: tuple[ProgramMessage, ...] = ()
     """The messages that show the problem; the last message contains the error."""
     key: str = ""
     """The name of the field with the problem."""
     result: Result | None = None
-    """The result, if it differs from the usual one of the rule."""
+    """Overrides the rule's default result."""
     demand: str = ""
-    """The demand that the program breaks, if it is not the rule's first."""
+    """The violated requirement; defaults to the rule's first."""
     blocks: bool = True
     """Whether the rules that need this one become "not reached". False if the checker has worked around the problem."""
 
 
 class NotSeenError(Exception):
-    """Raised if the check never reached the situation that the rule is about; the message may give the reason."""
+    """Raised if the situation that the rule tests never arose; the message may say why."""
 
 
 class NotApplicableError(Exception):
@@ -61,7 +61,7 @@ def judge(
 ) -> tuple[ProgramVerdict, ...]:
     """Return the verdict of every rule that applies to this program. If `only_rules` is not empty, return only the
     verdicts of the rules with these numbers. A rule must come after the rules that it needs."""
-    # The values of `Rule.only_for` that fit this program; "" is that of a rule for all.
+    # The `Rule.only_for` values that match this program; "" matches every program.
     kinds = {"", "bot" if record.actions("bot") else "person", "copies" if record.actions("several") else ""}
     verdicts: list[ProgramVerdict] = []
     failed_rules: set[str] = set()
@@ -80,7 +80,7 @@ def judge(
 def _verdict(
     rule: ProgramRule, record: ProgramRecord, edition: Edition, failed_rules: set[str]
 ) -> tuple[ProgramVerdict, bool]:
-    """Return the verdict, and whether it keeps other rules from being judged."""
+    """Return the verdict and whether it blocks dependent rules."""
     ok_verdict: ProgramVerdict = Verdict(
         rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.demands, edition)
     )

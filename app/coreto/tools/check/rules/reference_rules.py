@@ -1,7 +1,7 @@
 """The rules for a student's reference.
 
-Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
-`programs/reference_steps.py` records and lists.
+Each `Rule` is defined after its check function (see `judging`). The functions read the actions listed in
+`programs/reference_steps.py`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from coreto.wire.names import printable
 
 
 def _gives_unique_ranks(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each name gets a whole number as its rank, keeps it, and shares it with no other name."""
+    """Check that each name gets a unique, stable integer rank."""
     yield from dialect_violations(record)
     ranks: dict[str, tuple[int, ProgramMessage]] = {}
     for action in record.actions("ranked"):
@@ -78,7 +78,7 @@ def _values(row: object) -> list[object]:
 
 
 def _lists_live_servers(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that `list` has each live server once, with name and rank, and drops a server that stays silent."""
+    """Check that `list` has each live server once, with name and rank, and drops a server that stays silent."""
     for action in record.actions("list"):
         reply = body_of(action.evidence[0])
         rows = rows_of(reply)
@@ -123,9 +123,9 @@ R2 = Rule(
     required_action="list",
 )
 
-# A reference follows two rules of servers too: every request gets a reply (S1), with a timestamp and a clock (S3).
+# Two server rules also apply to a reference: every request gets a reply (S1), with a timestamp and a clock (S3).
 R3 = msgspec.structs.replace(S1, number="R3", demands=("rank", "list", "heartbeat"))
 R4 = msgspec.structs.replace(S3, number="R4", demands=("clock-field", "clock-receive"))
 
 REFERENCE_RULES = (R1, R3, R2, R4)
-"""Each rule comes after those that it needs."""
+"""In dependency order."""

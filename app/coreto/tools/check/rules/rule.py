@@ -1,8 +1,8 @@
-"""What a rule is, and its verdict: the same for single programs (C, S, R) and for whole systems (P).
+"""The rule and verdict types shared by program checks (C, S, R) and system checks (P).
 
-A rule tests *demands*, the requirements of the assignment (see `editions`), and applies only if the chosen edition has
-one of them. A rule without demands is *advice*: breaking it is fragile, and never wrong. A *question* is the result
-"no verdict", which the teacher can decide.
+A rule tests assignment requirements, called `demands` in the code (see `editions`), and applies only if the selected
+edition has one of them. A rule with no requirements is *advice*: breaking it is fragile, never wrong. A *question* is a
+"no verdict" result, left for the teacher to decide.
 """
 
 from __future__ import annotations
@@ -49,13 +49,13 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     number: str
     """Such as "C6"."""
     demands: tuple[str, ...] = ()
-    """The demands of the assignment that the rule checks (see `editions`). A rule without any is only advice."""
+    """The requirements that the rule tests (see `editions`); empty for advice."""
     title: str
     """A description of a program that follows the rule."""
     judge: J_co
-    """Looks at the record of a program (see `judging`) or of a system (see `system.rule`)."""
+    """Evaluates a program's record (see `judging`) or a system's (see `system.rule`)."""
     needs: tuple[str, ...] = ()
-    """The numbers of the rules without which this one cannot be judged."""
+    """The numbers of the rules that this one depends on."""
     failure_title: str = ""
     """The headline of a failure, if it is not the title."""
     why: str = ""
@@ -64,27 +64,27 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """What a programmer should do to follow the rule."""
     example: str = ""
     planted_defect: str = ""
-    """For a system: the name of a defect that the tests build into a correct system, to see that this rule finds it."""
+    """For system rules: the defect that the tests inject into a correct system to verify that this rule detects it."""
     result: Result = "wrong"
     """The usual result if the rule is broken."""
     excluded_by_demand: str = ""
-    """The rule does not apply in an edition that has this demand."""
+    """The rule does not apply in an edition that has this requirement."""
 
     # For programs.
     advice_for: str = ""
-    """For advice: it is given if the edition has this demand, even if that edition lacks one of the `needs`."""
+    """Give this advice whenever the edition has this requirement, even if it lacks one of the `needs`."""
     required_action: str = ""
     """The name of a `CheckerAction`; if the record has no such action, the rule cannot be judged."""
     unseen_reason: str = N_("The situation that this rule is about never occurred.")
     """Why there is no verdict, if the reason is not in the record."""
     only_for: Literal["", "person", "bot", "copies"] = ""
-    """Limits the rule to clients that a person uses, to bots, or to several copies of a server."""
+    """Limits the rule to interactive clients, bots, or multiple copies of a server."""
 
     # For systems.
     unexamined: str = ""
-    """What the rule does not test of its demand. An `ok` names this, so that the teacher can look at it in the code."""
+    """The untested part of the requirement. An `ok` mentions it so the teacher can review it in the code."""
     judges_each: tuple[str, ...] = ()
-    """The roles, "client" or "server", of which every program must follow the rule. A silent one counts as skipped."""
+    """Every program with one of these roles ("client", "server") must follow the rule. Silent ones count as skipped."""
     purposes: tuple[str, ...] = ()
     """The purposes of the messages that the rule is about, such as "login". A question shows examples of these."""
     contradicted_by: tuple[str, ...] = ()
@@ -92,10 +92,10 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     findings: tuple[str, ...] = ()
     """The codes of the tap's findings that can explain why the rule is not followed."""
     counts_messages: bool = False
-    """Whether the rule can be wrong because a message is missing. That proves nothing if the capture has gaps."""
+    """Whether a missing message can fail the rule. Such a failure is inconclusive if the capture has gaps."""
     about_roles: tuple[str, ...] = ()
-    """The roles that the rule is about. A finding of the tap counts for the rule only if it names a host with one of
-    them. If the only role is `server`, the finding must also name no client, broker or reference."""
+    """A tap finding is relevant to the rule only if it names a host with one of these roles. If the only role is
+    `server`, the finding must not name a client, broker or reference either."""
 
 
 class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
@@ -107,13 +107,13 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     part: str = ""
     """The parts of the assignment that the verdict concerns."""
     demand: str = ""
-    """The demand, as the edition words it."""
+    """The requirement, as the edition words it."""
     cause: str = ""
-    """A sentence about what happened, with the values."""
+    """What happened, including the observed values."""
     time: float | None = None
     """When it happened, in seconds since the first program started."""
     messages: tuple[M, ...] = ()
-    """The messages that show it; the last one contains the error."""
+    """The supporting messages; the last one contains the error."""
     lines: tuple[str, ...] = ()
     """Other evidence, such as lines of a log."""
     needs: tuple[str, ...] = ()
@@ -121,20 +121,20 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     key: str = ""
     """The name of the field with the problem."""
     findings: tuple[str, ...] = ()
-    """What the tap found that explains it."""
+    """Tap findings that explain the result."""
     fix: str = ""
-    """The advice for this cause, if it is not the rule's usual one."""
+    """Cause-specific advice that overrides the rule's default."""
     rows: tuple[str, ...] = ()
-    """The keys of the rows of the reading whose correction could answer a question."""
+    """Keys of the inferred mappings (rows of the reading) that the teacher can correct to get a verdict."""
     checked: Result | None = None
-    """If `result` is the teacher's decision: the result of the check."""
+    """The checker's original result, if the teacher has overridden `result`."""
     remark: str = ""
-    """The teacher's words."""
+    """The teacher's comment."""
 
 
 def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
-    """Return the rules that have a demand in this edition, and the advice whose `advice_for` is such a demand. Advice
-    without one is returned if all its `needs` are. `rules` must have each rule after those that it needs."""
+    """Return the rules that test one of this edition's requirements, plus advice whose `advice_for` is one of them.
+    Advice without `advice_for` is included if all its `needs` are. `rules` must be in dependency order."""
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
         has_occasion = rule.advice_for in edition.demands if rule.advice_for else applicable.keys() >= set(rule.needs)
@@ -145,7 +145,7 @@ def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule
 
 
 def parts_of(demands: Iterable[str], edition: Edition) -> str:
-    """Return the headings of the parts that contain these demands."""
+    """Return the headings of the parts that contain these requirements."""
     parts = sorted({edition.demands[demand].part for demand in demands if demand in edition.demands})
     return "; ".join(map(edition.title, parts)) or _("advice, not a demand")
 

@@ -1,8 +1,8 @@
-"""The rules for what a student's client shows its user, and for how it copes with faults of the network.
+"""Rules for what a student's client displays and how it handles network faults.
 
-Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the client's
-output, and the actions that `programs/client_steps.py` lists, such as "said". An action's `token` is the unique word in
-its test message, so the client has shown that message if the token is in the output.
+Each `Rule` is defined after its check function (see `judging`). The functions read the client's output and the actions
+listed in `programs/client_steps.py`, such as "said". An action's `token` is the unique word in its test message; the
+message counts as displayed if the token appears in the output.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def is_raw(output: str) -> bool:
 
 
 def is_shown(output: str, action: CheckerAction) -> bool:
-    """Whether the output has the sender and the unique word of a test message, and is not just its bytes."""
+    """Whether the output shows a test message's sender and token, rather than its raw bytes."""
     return action.details["token"] in output and action.details["user"] in output and not is_raw(output)
 
 
@@ -39,7 +39,7 @@ def is_shown(output: str, action: CheckerAction) -> bool:
 
 
 def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client shows the sender and the whole text of another user's message ("said")."""
+    """Check that the client shows the sender and the whole text of another user's message ("said")."""
     test_messages = record.actions("said")
     first = test_messages[0]
     last = test_messages[-1]
@@ -50,7 +50,7 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _("The message appeared without '{missing}'.", missing=missing_words[0])
             yield Violation(sentence, _publication_of(record, shown_messages[0]), result="fragile")
         return
-    # No test message was shown. The rest finds out why.
+    # No test message was displayed; work out why.
     output = _printed_after(record, first)
     evidence = _publication_of(record, first)
     for action in record.actions("understood"):
@@ -122,7 +122,7 @@ C10 = Rule(
 
 
 def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client of `ana` does not show a message for `anabela` ("said aside")."""
+    """Check that the client of `ana` does not show a message for `anabela` ("said aside")."""
     action = record.actions("said aside")[-1]
     if action.details["token"] in record.output(action.time):
         sentence = _(
@@ -134,7 +134,7 @@ def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
     if not any(
         next_message.details["token"] in record.output(action.time) for next_message in record.actions("after aside")
     ):
-        raise NotSeenError  # the message for `anabela` may still be on its way until the one sent after it is shown
+        raise NotSeenError  # the message for `anabela` may still be in flight until the one sent after it is shown
 
 
 C11 = Rule(
@@ -156,7 +156,7 @@ C11 = Rule(
 
 
 def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client tells its user of a refused message, and keeps running."""
+    """Check that the client tells its user of a refused message, and keeps running."""
     action = record.actions("refused")[-1]
     output = record.output(action.evidence[0].time, action.time).replace(action.details["text"], "")
     # A client may only print the server's reason. Its short words could be on the screen by chance.
@@ -184,11 +184,11 @@ C12 = Rule(
 )
 
 
-# What goes wrong in a network.
+# Network faults.
 
 
 def _survives_missing_reply(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client sends again after the checker has withheld a reply ("silence")."""
+    """Check that the client sends again after the checker has withheld a reply ("silence")."""
     silence = record.actions("silence")[0]
     withheld = tuple(message for message in record.messages("broker", sent=True) if message.withheld)[:1]
     if _after_unanswered(record):
@@ -225,7 +225,7 @@ C13 = Rule(
 
 
 def _does_things_once(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a resent request keeps its `id`, a duplicate is shown once, and a lost publication is fetched."""
+    """Check that a resent request keeps its `id`, a duplicate is shown once, and a lost publication is fetched."""
     later_requests = _after_unanswered(record)
     withheld_request = next((message for message in record.messages("broker", sent=True) if message.withheld), None)
     if later_requests and withheld_request is not None:
@@ -270,7 +270,7 @@ C14 = Rule(
 
 
 def _survives_garbage(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the client still runs and shows messages after a publication that cannot be decoded."""
+    """Check that the client still runs and shows messages after a publication that cannot be decoded."""
     garbage = record.actions("garbage")[0]
     if exit_reason := record.actions("garbage over")[0].details["ended"]:
         yield Violation(_("The program received bytes that are not a message. {reason}", reason=exit_reason))

@@ -1,8 +1,8 @@
-"""The rules for a student's server; those for several servers together are in `group_rules`.
+"""Rules for a student's server. Multi-server rules are in `group_rules`.
 
-Each `Rule` follows the function that judges it; `judging` explains how these functions work. They read the actions that
-`programs/server_steps.py` and `programs/server_calls.py` record and list, such as "published" and "rejected". A *token*
-is the unique word in a test message. `reference_rules` uses S1 and S3 for references too.
+Each `Rule` is defined after its check function (see `judging`). The functions read the actions listed in
+`programs/server_steps.py` and `programs/server_calls.py`, such as "published" and "rejected". A *token* is the unique
+word in a test message. `reference_rules` reuses S1 and S3.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, Decode
 
 
 def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that every valid request gets a reply. No reply to an invalid one is only fragile."""
+    """Check that every valid request gets a reply. Ignoring an invalid one is only fragile."""
     for action in record.actions("unanswered"):
         sentence = _("There was no reply to the request '{service}'.", service=action.details["service"])
         demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
@@ -112,7 +112,7 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the server accepts valid requests, lists what it accepted, and uses the assignment's status words."""
+    """Check that the server accepts valid requests, lists what it accepted, and uses the assignment's status words."""
     yield from dialect_violations(record)
     for action in record.actions("listed"):
         service = action.details["service"]
@@ -163,7 +163,7 @@ S2 = Rule(
 
 
 def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that each reply has a timestamp and a clock value above its request's, and each publication a clock."""
+    """Check that each reply has a timestamp and a clock value above its request's, and each publication a clock."""
     for call, reply in _answered_calls(record):
         request_clock = number_at(body_of(call.request))
         reply_clock = number_at(reply)
@@ -203,7 +203,7 @@ S3 = Rule(
 
 
 def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the server refuses a message to an unknown channel or user. The assignment leaves open whether a
+    """Check that the server refuses a message to an unknown channel or user. The assignment leaves open whether a
     channel may be created twice, so accepting that has the result "differs"."""
     for action in record.actions("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
@@ -241,7 +241,7 @@ def _delivered_publications(record: ProgramRecord, action: CheckerAction, token:
 
 
 def _publishes(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that accepted messages are published on their topic, in MessagePack, with their sender."""
+    """Check that accepted messages are published on their topic, in MessagePack, with their sender."""
     for action in record.actions("published"):
         topic = action.details["topic"]
         user = action.details["user"]
@@ -259,7 +259,7 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
             )
             yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
-            # A new PUB socket may lose its first messages. So losing fewer than half is left to S6, which demands all.
+            # A new PUB socket may lose its first messages, so losses below half are left to S6, which allows none.
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):
@@ -286,7 +286,7 @@ S5 = Rule(
 
 
 def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that no message of a burst is left unpublished."""
+    """Check that every message in a burst is published."""
     action = record.actions("published")[0]
     tokens = action.details["tokens"].split(",")
     lost_numbers = [
@@ -322,7 +322,7 @@ S6 = Rule(
 
 
 def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that users, channels and messages survive a restart."""
+    """Check that users, channels and messages survive a restart."""
     action = record.actions("restarted")[0]
     lost_kind = action.details["lost"]
     if lost_kind and action.details["doubt"]:
@@ -361,7 +361,7 @@ S10 = Rule(
 
 
 def _keeps_private(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that a direct message is published on no topic but its recipient's."""
+    """Check that a direct message is published only on its recipient's topic."""
     actions = [action for action in record.actions("published") if action.details["service"] == "message"]
     if not actions:
         raise NotApplicableError
@@ -391,7 +391,7 @@ S12 = Rule(
 
 
 def _resists_harmful_requests(record: ProgramRecord) -> Iterator[Violation]:
-    """Judge that the server refuses a channel called `servers`, and does not adopt a huge clock value."""
+    """Check that the server refuses a channel called `servers`, and does not adopt a huge clock value."""
     for action in record.actions("reserved name"):
         yield Violation(_("The server accepted a channel called 'servers'."), action.evidence, "status")
     for action in record.actions("huge clock"):

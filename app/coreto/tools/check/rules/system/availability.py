@@ -1,11 +1,10 @@
-"""Rule P33: a group's system goes on serving while one server is down. Also describes what the check's faults cost.
+"""Rule P33: the system keeps serving while one server is down. Also reports the impact of the injected faults.
 
-The check kills a server, keeps sending requests, and restarts it: that time is an `Outage`. Three failures are looked
-for: the bots stop, no request succeeds for long, or the restarted server never serves again. The comparisons leave a
-second of slack around the kill, because a request may have been on its way then.
+During an `Outage`, the checker kills a server, keeps sending requests, and restarts it. It looks for three failures:
+the bots stop, no request succeeds for a long time, or the restarted server never serves again. Comparisons allow a
+second of slack around the kill for requests in flight.
 
-`rule.py` explains the results, such as `question`. Its `needs` here are P4 (the servers answer) and P19 (the bots keep
-sending).
+See `rule.py` for results such as `question`. `needs` refers to P4 (the servers answer) and P19 (the bots keep sending).
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ from coreto.tools.check.system.timeline import Outage
 
 
 def stays_available(facts: Facts) -> Conclusion:
-    """Judge that bots keep getting replies during the first outage, and that the restarted server serves again."""
+    """Check that bots keep getting replies during the first outage, and that the restarted server serves again."""
     if not facts.kill_outages or not facts.survivors_of(outage := facts.kill_outages[0]):
         return too_few_servers()
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
@@ -61,17 +60,17 @@ def stays_available(facts: Facts) -> Conclusion:
 
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
-    """Whether a server got requests before the outage, and never answered any. Then it is not the outage that stops the
-    service. A standby server is not mute: it gets no requests before the outage."""
+    """Whether a server received requests before the outage but never answered any, in which case the outage is not to
+    blame. A standby server doesn't count: it receives no requests before the outage."""
     return any(
         served_call.request.time < outage.since - 1 for served_call in facts.served_calls[server]
     ) and not facts.answered_calls(server)
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Conclude if no request succeeded for long: fragile if service returned before the restart, else wrong.
+    """Detect a long stretch with no successful request: fragile if service resumed before the restart, otherwise wrong.
 
-    The check goes on sending during an outage, and opens a new connection after each request without a reply.
+    The checker keeps sending during an outage, and reconnects after each unanswered request.
     """
     seconds, first_call = facts.longest_standstill(outage)
     if first_call is None or seconds < SETTLE_SECONDS - REPLY_SECONDS:
@@ -102,10 +101,10 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Conclude if bots exited or waited for ever during an outage: wrong if all did, fragile if some did."""
+    """Detect bots that exited or hung during an outage: wrong if all did, fragile if some did."""
     bots = {bot for bot in _active_bots(facts, outage) if not _lost_request_with_server(facts, bot, outage)}
     exited = {entry.name for entry in facts.exits if outage.since < entry.time < outage.until}
-    # A bot that got all its replies, and sends no more, has not stopped because of the fault.
+    # If a bot got all its replies before it stopped sending, the fault didn't stop it.
     waiting_bots = {call.request.sender for call in facts.calls if not call.reply and call.time > outage.since - 1}
     stopped_bots = {
         bot for bot in bots if bot in exited or (bot in waiting_bots and not _keeps_getting_replies(facts, bot, outage))
@@ -138,8 +137,8 @@ def _keeps_getting_replies(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
-    """Whether a bot's request was lost when the server died. The assignment asks no client to repeat a request, so a
-    bot that then waits for ever is not at fault."""
+    """Whether a bot's request was lost when the server died. The assignment doesn't require retries, so a bot that then
+    hangs is not at fault."""
     served_calls = facts.served_calls.get(outage.name, ())
     calls_in_flight = {
         served_call.call
@@ -156,14 +155,14 @@ def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
-    """Judge a restarted server that answered nobody: wrong, but only fragile if the kill left its file half written
+    """Evaluate a restarted server that answered nobody: wrong, but only fragile if the kill left its file half written
     (torn), or if it exited."""
     span = outage.until, outage.next_fault_time
     served_by_survivors = [
         served_call for server in facts.survivors_of(outage) for served_call in facts.answered_calls(server, *span)
     ]
     lines = last_lines(facts, outage.name, outage.next_fault_time)
-    # A server that is still starting, or that the broker has had few requests for, is not accused.
+    # Don't blame a server that is still starting, or that the broker has had few requests for.
     if (
         len(served_by_survivors) < 2 * CASES_MIN
         or served_by_survivors[-1].request.time - outage.until < 2 * SETTLE_SECONDS
@@ -179,7 +178,7 @@ def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
 
 
 def fault_costs(facts: Facts) -> Iterator[str]:
-    """Yield sentences about what the first kill and the cut cost the system. They inform, and affect no grade."""
+    """Describe the impact of the first kill and the partition. This doesn't affect the grade."""
     for outage in filter(facts.survivors_of, facts.kill_outages[:1]):
         unanswered_calls = [
             call for call in facts.calls if outage.since - 1 < call.time < outage.until and not call.reply

@@ -1,11 +1,11 @@
-"""Rules about the publications in a group's system (P13 to P15), and about what its bots do (P16, P18, P19).
+"""Rules for a system's publications (P13 to P15) and bots (P16, P18, P19).
 
-A bot sends in *cycles*: it picks a channel, and sends a *burst* of messages to it. A *run* is all its consecutive
-messages to one channel. The check's own messages always have a mark; so a request to publish without one is a bot's.
+A bot works in *cycles*: it picks a channel and sends it a *burst* of messages. A *run* is a sequence of consecutive
+messages to one channel. The checker's messages always carry a mark, so an unmarked publish request comes from a bot.
 
-`rule.py` explains the results, and the helpers that "conclude if" or return None. The rules in `needs` are P3 (enough
-bots run), P4 (the servers answer), P5 (logins), P6 (channels are listed), P8 (the assignment's names), P13 (the proxy),
-P14 (messages are published) and P19 (bots keep sending).
+See `rule.py` for the results and helper conventions. `needs` refers to P3 (enough bots run), P4 (the servers answer),
+P5 (logins), P6 (channels are listed), P8 (the assignment's names), P13 (the proxy), P14 (messages are published) and
+P19 (bots keep sending).
 """
 
 from __future__ import annotations
@@ -39,21 +39,21 @@ from coreto.tools.compose.plan import VISITOR
 
 PAUSE_SHARE_MIN = 0.5
 PAUSE_SHARE_MAX = 1.8
-"""A bot's pause is wrong if it is outside these multiples of the demanded pause."""
+"""A bot's pause is wrong if it is outside these multiples of the required pause."""
 LOST_SHARE = 0.25
 """A server that leaves at least this share of its accepted messages unpublished does so systematically."""
 CHANCE_MAX = 0.01
-"""A bot is taken not to pick its channel at random if chance would give its choices with at most this probability."""
+"""A bot's channel choices count as non-random if their probability under random choice is at most this."""
 QUIET_SECONDS = 4.0
-"""A bot may read publications until none comes, so the check's own messages could keep it from sending. They cannot if
-it gets none for this long."""
+"""A bot may drain its publications before sending, so the checker's messages could starve it. A gap this long between
+publications rules that out."""
 
 
 def has_proxy(facts: Facts) -> Conclusion:
-    """Judge that a proxy in its own container has XSUB and XPUB on the demanded ports."""
+    """Check that a proxy in its own container has XSUB and XPUB on the required ports."""
     numbers = facts.edition.numbers
     proxies = facts.hosts_with_role("proxy")
-    # A proxy may also be made of a plain SUB and PUB socket. That works, and so only differs.
+    # A proxy built from plain SUB and PUB sockets works too, so the result is only "differs".
     is_plain = bool(proxies) and not (facts.endpoint_of("XSUB") or facts.endpoint_of("XPUB"))
     sockets = ("SUB", "PUB") if is_plain else ("XSUB", "XPUB")
     endpoints = {}
@@ -76,7 +76,7 @@ def has_proxy(facts: Facts) -> Conclusion:
 
 
 def _without_proxy(facts: Facts) -> Conclusion:
-    """Judge a system in which the two sockets of a proxy were not both seen."""
+    """Evaluate a system in which the two sockets of a proxy were not both seen."""
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
     if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
         sentence = _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint.host)
@@ -92,7 +92,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
 
 
 def publishes(facts: Facts) -> Conclusion:
-    """Judge that each server publishes the messages that it accepts, on the topic of their channel."""
+    """Check that each server publishes the messages that it accepts, on the topic of their channel."""
     calls = [call for call in facts.calls_for("publish", facts.first_fault_time) if call.reply and call.channel]
     accepted = [call for call in calls if call.is_accepted]
     if not accepted:
@@ -110,7 +110,7 @@ def publishes(facts: Facts) -> Conclusion:
 
 
 def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
-    """Judge servers that accepted no message: wrong only if they refused many of the bots' for listed channels."""
+    """Evaluate servers that accepted no message: wrong only if they refused many of the bots' for listed channels."""
     refused = [call for call in calls if call.is_refused and not call.mark and call.channel in facts.listed_channels]
     # A server may refuse a few messages because it has not yet heard of a new channel.
     if facts.posts or len(refused) < 2 * CASES_MIN:
@@ -120,8 +120,8 @@ def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
 
 
 def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCall]:
-    """Return the requests whose publication the capture must show: a server accepted them after a subscription had
-    reached it, while nothing was broken, and not in the last seconds of the recording."""
+    """Return the requests whose publication must be in the capture: those accepted after a subscription reached the
+    server, outside any fault, and before the recording's final seconds."""
     publishers = [server] if "PUB" in facts.hosts[server].sockets else facts.servers
     since = min(map(facts.subscribed_since, publishers)) + POLL_SECONDS / 2
     served_calls = facts.answered_calls(server, since, facts.now - 2 * POLL_SECONDS)
@@ -134,8 +134,8 @@ def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCal
 
 
 def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | None:
-    """Conclude if a server accepts messages and does not publish them. If the bots' messages are published and only the
-    check's are not, the server has taken the check's copies for repetitions, which is no fault."""
+    """Detect a server that accepts messages without publishing them. If only the checker's messages are missing, the
+    server treated them as duplicates of the bots', which is fine."""
     calls = _calls_to_publish(facts, server, purpose)
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
@@ -168,9 +168,9 @@ def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
-    """Judge that a direct message is published on its recipient's topic, and one to an unknown user is refused.
+    """Check that a direct message is published on its recipient's topic, and one to an unknown user is refused.
 
-    The check has sent these as `FRIEND`: to `PERSON`, who has logged in, and to `NOBODY`, who has not.
+    The checker has sent these as `FRIEND`: to `PERSON`, who has logged in, and to `NOBODY`, who has not.
     """
     to_known_user = _direct_messages(facts, PERSON)
     to_unknown_user = _direct_messages(facts, NOBODY)
@@ -204,7 +204,7 @@ def _direct_messages(facts: Facts, recipient: str) -> list[ClientCall]:
 
 
 def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | None:
-    """Conclude if all these direct messages were refused, also by a server at which both users had logged in."""
+    """Detect that all these direct messages were refused, even by a server where both users had logged in."""
     if not all(call.is_refused for call in messages):
         return None
     for server in facts.servers:
@@ -223,7 +223,7 @@ def _posts_before_first_fault(facts: Facts, name: str) -> list[ClientCall]:
 
 
 def subscribes(facts: Facts) -> Conclusion:
-    """Judge that each bot subscribes: to its own name if the assignment has direct messages, else to a channel."""
+    """Check that each bot subscribes: to its own name if the assignment has direct messages, else to a channel."""
     judge = _subscribes_to_itself if "direct" in facts.edition.demands else _subscribes_to_a_channel
     return worst(judge(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
@@ -244,7 +244,7 @@ def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
 
 def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
-    # A server may publish a channel on a topic with another name, so the topics of the check's messages count too.
+    # A server may publish a channel on a topic with another name, so the topics of the checker's messages count too.
     topics = set(facts.channels)
     for call in facts.marked_posts()[:20]:
         topics.update(publication.wire.topic for publication in facts.publications_of(call))
@@ -271,7 +271,7 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
 
 
 def creates_channels(facts: Facts) -> Conclusion:
-    """Judge that bots create a channel when their list has fewer than the assignment demands."""
+    """Check that bots create a channel when their list has fewer than the assignment requires."""
     channels_min = facts.edition.numbers.channels or 1
     if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
         return failure
@@ -306,7 +306,7 @@ def _was_already_listed(facts: Facts, create: ClientCall) -> bool:
 
 
 def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion | None:
-    """Conclude if a bot began to publish with too few channels in its list, and never asked for a new one."""
+    """Detect a bot that started publishing with too few channels listed and never tried to create one."""
     create_calls = facts.calls_of_bot(name, "create")
     if not all(_was_already_listed(facts, call) for call in create_calls):
         return None
@@ -326,7 +326,7 @@ def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion |
 
 
 def _possible_creations(facts: Facts, name: str) -> list[Message]:
-    """Return the requests of a bot that were not understood, and that may bring a new name."""
+    """Return a bot's unrecognised requests that might introduce a new name."""
     known_texts = {
         text
         for call in facts.calls_of_bot(name, "login", "list")
@@ -342,8 +342,7 @@ def _possible_creations(facts: Facts, name: str) -> list[Message]:
 
 
 def sends_in_cycles(facts: Facts) -> Conclusion:
-    """Judge that each bot keeps sending bursts of the demanded length and pace, each to a channel that it picks
-    anew."""
+    """Check that each bot keeps sending bursts of the required length and pace, picking a channel for each."""
     return worst(_judge_cycles(facts, name) for name in facts.bots) or ok_if_enough([], needs="P3")
 
 
@@ -363,8 +362,8 @@ def _judge_cycles(facts: Facts, name: str) -> Conclusion:
 
 
 def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Conclude if a bot sent all its cycles to one channel. One that draws among 5 channels does so in 4 cycles with a
-    chance of (1/5)³. If that chance is not small, the run was too short to tell."""
+    """Detect a bot that used one channel forevery cycle. A random choice among 5 channels does this over 4 cycles with
+    probability (1/5)³. Unless that probability is small, the run was too short to tell."""
     calls = facts.calls_of_bot(name, "publish")
     if len({call.channel for call in calls}) > 1:
         return None
@@ -389,7 +388,7 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Conclude if a bot sent no more than one burst: wrong if it sent nothing although it had long known channels."""
+    """Detect a bot that sent at most one burst: wrong if it sent nothing long after learning of a channel."""
     count = len(_posts_before_first_fault(facts, name))
     if count > burst:
         return None
@@ -404,7 +403,7 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
 
 
 def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conclusion | None:
-    """Conclude if no message of a bot was accepted: wrong if it wrote only to channels that are in no list."""
+    """Detect a bot that had no message accepted: wrong if it wrote only to unlisted channels."""
     if any(call.is_accepted for call in facts.calls_of_bot(name, "publish")):
         return None
     sentence = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls))
@@ -417,10 +416,10 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
 
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Ask a question if a bot's cycles do not look like bursts, but nothing proves them wrong.
+    """Return a question if a bot's cycles don't look like bursts but aren't provably wrong.
 
-    `series` has the numbers of messages between two requests for the list, and `runs` those between two changes of the
-    channel. A short series proves nothing, because a bot may ask for the list before every message.
+    `series` counts the messages between list requests, and `runs` those between channel changes. A short series is
+    inconclusive because a bot may request the list before every message.
     """
     calls = _posts_before_first_fault(facts, name)
     turns = facts.calls_of_bot(name, "list", "publish", until=facts.first_fault_time)
@@ -437,8 +436,8 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
 
 
 def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
-    """Conclude if a bot has exited or fallen silent. It is to blame only if it had got its replies; a missing reply is
-    a question that points to the servers."""
+    """Detect a bot that exited or went silent. It is at fault only if it received its replies; a missing reply produces
+    a question about the servers."""
     calls = facts.bots[name]
     if all(call.reply for call in calls[-CASES_MIN:]):
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
@@ -449,7 +448,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
-    """Judge a bot's exit: nothing if a fault may explain it, a question after an error, and else wrong."""
+    """Evaluate a bot's exit: nothing if a fault may explain it, a question after an error, otherwise wrong."""
     last_call = facts.bots[name][-1]
     count = len(facts.calls_of_bot(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
@@ -465,14 +464,14 @@ def _has_exited(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
-    """Conclude if a running bot sent nothing for long, although the check's publications did not keep it busy."""
+    """Detect a running bot that was silent for a long time without being kept busy by the checker's publications."""
     calls = facts.bots[name]
     end = min(facts.now, facts.end)
     last_call = calls[-1]
     longest_pause = max(
         (next_call.time - call.reply.time for call, next_call in pairwise(calls) if call.reply), default=0.0
     )
-    # A bot that has paused for 40 s before has stopped only after 80 s.
+    # A bot that once paused for 40 s counts as stopped only after 80 s.
     if end - last_call.time <= max(SILENT_SECONDS, 2 * longest_pause):
         return None
     delivery_times = [
@@ -495,7 +494,7 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
-    """Conclude if most runs of messages to one channel are no multiple of the burst.
+    """Detect that most run lengths are not a multiple of the burst size.
 
     A bot may pick the same channel again, so with a burst of 10 a run of 20 is right. A run with a refusal does not
     count, nor does the last one, which may be unfinished.
@@ -512,10 +511,10 @@ def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclus
 
 
 def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -> Conclusion | None:
-    """Conclude if a bot's pauses within a burst are far from the demanded one.
+    """Detect pauses within a burst that are far from the required length.
 
-    A busy computer lengthens some pauses, and shortens none. So the median shows "too short", and the shortest pause
-    shows "too long".
+    Machine load can lengthen pauses but never shortens them, so test the median for "too short" and the minimum for
+    "too long".
     """
     pairs = [
         (call, next_call) for call, next_call in pairwise(calls) if call.reply and call.channel == next_call.channel

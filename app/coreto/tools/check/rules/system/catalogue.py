@@ -26,7 +26,7 @@ from coreto.tools.check.rules.system import (
 from coreto.tools.check.rules.system.rule import SystemRule
 
 _CONNECTING = ("unresolved", "wrong_socket", "not_zeromq", "refused", "mixed_formats")
-"""The tap's findings about programs that cannot reach or read each other."""
+"""Tap findings about programs that cannot reach or understand each other."""
 
 RULES: tuple[SystemRule, ...] = (
     Rule(
@@ -501,8 +501,7 @@ SYSTEM_RULES = {rule.number: rule for rule in RULES}
 
 
 def rules_of(edition: Edition) -> list[SystemRule]:
-    """Return the rules of an edition. That about the size of the group applies only if the teacher has given the
-    size."""
+    """Return an edition's rules. The group-size rule applies only if the teacher supplied the size."""
     return [
         rule for rule in applicable_rules(RULES, edition) if rule.demands != ("members",) or edition.numbers.members
     ]

@@ -1,13 +1,13 @@
 """Rules about the Lamport clocks in a group's system.
 
-The check sees only the network traffic. A message that has arrived may not have been read yet, and the threads of a
-program may overtake each other. So the rules compare *pairs* of messages of which the later certainly follows the
-earlier (see `causality`), and a rule counts as broken only if many pairs of one program break it. The check's own
-requests, known by their mark, have clock values far ahead, which shows which programs adopt them.
+The checker sees only network traffic. A delivered message may not have been read yet, and a program's threads may race.
+The rules therefore compare *pairs* of messages where one definitely happened before the other (see `causality`), and
+fail only if many of one program's pairs violate them. The checker's own marked requests carry Lamport timestamps that
+are far ahead, which reveals the programs that adopt them.
 
-The rules are P21 (`has_clock`), P22 (`increments_clock`) and P23 (`takes_maximum`); `rule.py` explains their results.
-`needs` names the rule whose failure would explain a missing verdict; P9 is the one about the format of messages. A
-*post* is the publication of a chat message.
+The rules are P21 (`has_clock`), P22 (`increments_clock`) and P23 (`takes_maximum`); see `rule.py` for their results.
+`needs` names the rule whose failure would explain a missing verdict, such as P9 (message format). A *post* is a
+published chat message.
 """
 
 from __future__ import annotations
@@ -50,13 +50,13 @@ from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.message_scope import relays_of, scope_of
 
 SYSTEMATIC_SHARE = 0.25
-"""Share of a program's messages of one kind that must break a rule."""
+"""The fraction of a program's messages of one kind that must violate a rule for it to count as systematic."""
 ORDER_SHARE = 0.75
-"""Threads swap two messages now and then. Above this share, the code itself sends them in that order."""
+"""Threads swap two messages occasionally. Above this share, the code itself sends them in that order."""
 
 
 def has_clock(facts: Facts) -> Conclusion:
-    """Judge that every message has a logical clock."""
+    """Check that every message has a logical clock."""
 
     def lacks_clock(message: Message) -> bool:
         return facts.clock_of(message) is None and not may_have_clock(facts, message)
@@ -71,7 +71,7 @@ def has_clock(facts: Facts) -> Conclusion:
         return conclusion._replace(rows=["lamport/"])
     if conclusion.result != "ok":
         return conclusion
-    # `has_field` has also accepted messages that only may have a clock. Count just the certain ones as evidence.
+    # `has_field` also accepts messages that merely might have a clock. Count only definite ones as evidence.
     certain_messages = [
         clocked_message
         for clocked_message in fully_decoded([*scope.demanded, *scope.ambiguous])
@@ -89,9 +89,9 @@ def _without_clock(facts: Facts) -> Skipped:
 
 
 def increments_clock(facts: Facts) -> Conclusion:
-    """Judge that each program adds to its clock before every message that it sends.
+    """Check that each program increments its clock before every send.
 
-    Look for four mistakes, and report the first that is found.
+    Report the first of four possible mistakes.
     """
     # 1. A reply repeats the value of its request.
     if echo := echoed_clock(facts):
@@ -108,7 +108,7 @@ def increments_clock(facts: Facts) -> Conclusion:
             count=_count_of_first_sender(violations),
         )
         return _wrong_with_examples(sentence, violations)
-    # 3. Of two messages that one program sent in a certain order, the second has no higher value.
+    # 3. A program sent two messages in a known order, and the value did not increase.
     pairs = [
         pair
         for pair in (*consecutive_on_connection(facts), *consecutive_replies(facts), *consecutive_posts(facts))
@@ -144,7 +144,8 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
     scope = scope_of(facts, facts.clocked_messages)
     messages = [message for message in (*scope.demanded, *scope.ambiguous) if message.time <= facts.end]
     relays = relays_of(facts)
-    # Leave out the servers' copies and what a broker or a proxy sends: they may rightly repeat the original's value.
+    # Leave out the servers' copies and what a broker or a proxy sends: they may legitimately repeat the original's
+    # value.
     passed_on = (message for message in messages if facts.purpose(message) == "copy" or message.sender in relays)
     copies = {message for message in passed_on if facts.clock_of(message) is not None}
     cases = paired_with_highest(facts, [message for message in messages if message not in copies])
@@ -156,7 +157,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
             + " "
             + _("Does it add 1 to the same counter before each of these messages?")
         )
-        # If the assignment clearly demands a clock in this message, this may be a mistake, so the teacher must look.
+        # If the assignment clearly requires a clock in this message, this may be a mistake, so the teacher must look.
         # Otherwise the assignment leaves it open.
         conclude = question if violations[0].later in scope.demanded else differs
         return conclude(sentence, *violations[0])
@@ -175,8 +176,8 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
 
 
 def _may_be_overtaken(facts: Facts, pair: MessagePair) -> bool:
-    """Whether the later message's value is only a little lower than the earlier one's. Its thread may then have taken
-    the value first, and been overtaken before it sent the message."""
+    """Whether the later message's value is only slightly lower. Its thread may have read the clock first but lost the
+    race to send."""
     return 0 < (facts.clock_of(pair.earlier) or 0) - (facts.clock_of(pair.later) or 0) < OVERTAKEN_MAX
 
 
@@ -210,11 +211,11 @@ def _repeats_request_clock(facts: Facts, pair: MessagePair) -> bool:
 
 
 def takes_maximum(facts: Facts) -> Conclusion:
-    """Judge that a program that has received a higher clock value sends a still higher one afterwards."""
+    """Check that after receiving a higher Lamport timestamp, a program sends one that is higher still."""
     cases = clock_jumps(facts)
     violations = _systematic_violations(facts, cases, [pair for pair in cases if not clock_rises(facts, pair)])
-    # Only the edition that fixes the names of fields demands a logical clock of the reference. In the others, a
-    # violation by the reference alone only `differs`.
+    # Only the edition with fixed field names requires the reference to keep a logical clock. In the others, a violation
+    # confined to the reference is only `differs`.
     demanded = [pair for pair in violations if facts.has_fixed_names or pair.later.sender != facts.reference]
     if violations := demanded or violations:
         received, sent = violations[0]
@@ -246,7 +247,7 @@ def _busy_programs(facts: Facts) -> set[str]:
 
 
 def _untested_subscribers(facts: Facts) -> set[str]:
-    """Return the bots that received the check's publications, and were never seen to adopt the clock of one."""
+    """Return the bots that received the checker's publications, and were never seen to adopt the clock of one."""
     reached_bots = {
         delivery.receiver
         for delivery in facts.deliveries
@@ -275,7 +276,7 @@ def _wrong_with_examples(sentence: str, violations: list[MessagePair]) -> Conclu
 def _systematic_violations(
     facts: Facts, cases: list[MessagePair], broken_cases: list[MessagePair], share: float = SYSTEMATIC_SHARE
 ) -> list[MessagePair]:
-    """Return the broken cases of each program and kind of message for which they are too frequent to be races."""
+    """Return the violations that are too frequent, per program and message kind, to be races."""
 
     def grouped(pairs: Iterable[MessagePair]) -> dict[object, list[MessagePair]]:
         pairs_by_kind: dict[object, list[MessagePair]] = defaultdict(list)

@@ -1,14 +1,14 @@
 """Rules about what a group's servers keep in their files: storage, separate files, and replication.
 
-The check cannot parse the group's files. So it sends logins, channels and messages that each contain a mark, and scans
-the files for these (see `stored_data`). A file may be caught half written (*torn*), so a mark counts as missing only if
-no scan found it. A typical run:
+The checker cannot parse the group's files, so it sends marked logins, channels and messages, then scans the files for
+the marks (see `stored_data`). A scan may catch a file half written (*torn*), so a mark counts as missing only if no
+scan found it. A typical run:
 
-    marks are sent, scan, an outage of one server, scan, all are stopped, scan, all are restarted (the rerun), scan
+    send marks, scan, take one server down, scan, stop all, scan, restart all (the rerun), scan
 
 The rules are P11 (`stores_names`), P12 (`has_own_files`), P20 (`stores_messages`), P31 (`replicates`) and P32
-(`catches_up`). `rule.py` explains the results, and the helpers that "conclude if" or return None. The other rules in
-`needs` are P4 (the servers answer), P5 (logins), P14 (messages are published) and P19 (bots keep sending).
+(`catches_up`). See `rule.py` for the results and helper conventions. `needs` also refers to P4 (the servers answer), P5
+(logins), P14 (messages are published) and P19 (bots keep sending).
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ from coreto.tools.check.system.traffic import MARK
 
 FILES_SHOWN = 6
 LOST_SHARE = 0.25
-"""A server that lacks more than this share of the messages does not store them; one that lacks fewer loses some."""
+"""A server missing more than this fraction of the messages isn't storing them; below that, it is just losing some."""
 
 
 def _file_lines(facts: Facts) -> list[str]:
@@ -79,8 +79,8 @@ def _mark_count(texts: Iterable[str]) -> int:
 
 
 def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overtaken: bool = False) -> Conclusion:
-    """Judge data that no scan has found: wrong, but a question if it could be where the check cannot read it, such as
-    in a database, an encrypted file or a buffer.
+    """Evaluate data that no scan has found: wrong, but a question if it could be where the checker cannot read it, such
+    as in a database, an encrypted file or a buffer.
 
     `is_overtaken`: data that the server got later is in its files, so this data is not just waiting in a buffer.
     """
@@ -93,7 +93,7 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
     all_scans = disk_scans(facts)
     changed_paths = changed_files(facts)
     is_hidden = any(_may_hide_data(file, changed_paths) for scan in all_scans for file in scan.files)
-    # A container without a known role may be a database, and the check scans only the servers' files.
+    # A container without a known role may be a database, and the checker scans only the servers' files.
     has_database = any(facts.presumed_role(name) == "unknown" for name in facts.containers_without_role)
     has_waited = (
         facts.first_action("stop") is not None and all_scans and all_scans[-1].time - call.time > SETTLE_SECONDS / 2
@@ -107,17 +107,17 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
 
 
 def _may_hide_data(file: StoredFile, changed_paths: Collection[str]) -> bool:
-    """Whether a file is unreadable, and may have been written in this run. One that lay unchanged in a volume while
-    others changed, such as a picture, hides nothing."""
+    """Whether a file is unreadable and may have been written in this run. A file in a volume that stayed unchanged
+    while others changed, such as an image, doesn't count."""
     may_be_written = file.path in changed_paths or not file.is_mounted or not changed_paths
     return file.is_opaque and not file.found_texts and may_be_written
 
 
 def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, list[ClientCall]]:
-    """Return these calls by the server that answered them.
+    """Group these calls by the server that answered them.
 
-    Some servers write their files only when they are asked to stop, which shows in marks that appear only then. The
-    server that the check killed had no such chance, and is then left out.
+    Some servers write their files only on graceful shutdown, so their marks appear only then. In that case, omit the
+    server that the checker killed: it had no chance to save.
     """
     call_set = set(calls)
     early_marks = {call.mark for call in call_set if call.time < facts.first_fault_time}
@@ -133,7 +133,7 @@ def _calls_by_server(facts: Facts, calls: Iterable[ClientCall]) -> dict[str, lis
 
 
 def stores_names(facts: Facts) -> Conclusion:
-    """Judge that logins and channels are written to a file in a volume, and are still there after a restart.
+    """Check that logins and channels are written to a file in a volume, and are still there after a restart.
 
     The helpers `_files_with_*` return the files that have the names, or else a `Conclusion` that says why none do.
     """
@@ -165,15 +165,15 @@ def _preexisting_channels(facts: Facts) -> Skipped:
 
 
 def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
-    """Return the files that have the channels, or why there are none. If the files leave that open, but every server
-    lists its channels after the rerun, they must have been stored: return no files, and no question."""
+    """Return the files containing the channels, or the reason there are none. If the files are inconclusive but every
+    server lists its channels after the rerun, they must have been stored: return neither files nor a question."""
     result = _files_with_names(facts, "create")
     is_open = isinstance(result, Conclusion) and result.result == "no verdict"
     return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
 
 
 def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
-    """After a restart of all servers, each must list the check's channels that it had listed and stored."""
+    """After a restart of all servers, each must list the checker's channels that it had listed and stored."""
     server = rerun.name
     replies = facts.lists_after_rerun[server]
     stored_texts = stored_by(facts, server, rerun.since)
@@ -198,14 +198,15 @@ def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 
 def _files_with_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
-    """Return the files that have the logins, or the channels; or why there are none.
+    """Return the files containing the logins or channels, or the reason there are none.
 
-    A stored chat message has the name of its channel too, which must not count. So only the scans before a name's first
-    use in a message do. In this example, the server stores no channels:
+    A stored chat message also contains its channel's name, so only scans from before the name's first use in a message
+    count. In this example, the server doesn't store channels:
 
         create qz01, login qz02, scan finds {qz02}, publish to qz01, scan finds {qz01, qz02}
 
-    The later login has *overtaken* the channel. So the channel waited in no buffer, and only the message stored it.
+    The later login *overtook* the channel, so the channel wasn't just buffered: it reached the file only as part of the
+    message.
     """
     calls = marked_name_calls(facts, purpose)
     if not calls:
@@ -240,9 +241,9 @@ def _name_not_stored(facts: Facts, server: str, call: ClientCall, *, is_overtake
 
 
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
-    """Conclude if the check's last channel was saved, but not the login just after it. The server then does not save on
-    a login: earlier ones reached the file only along with another write. A server that saves by a timer has saved
-    neither of the two, and is not accused."""
+    """Detect that the checker's last channel was saved but the login right after it was not. Such a server doesn't save
+    on login; earlier logins reached the file only along with another write. A server that saves on a timer has saved
+    neither, so it isn't flagged."""
     server = rerun.name
     stored_texts = texts_found_in(disk_scans(facts))
     calls = [
@@ -265,8 +266,8 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 
 def _files_with_bot_names(facts: Facts, purpose: Purpose) -> Conclusion | list[StoredFile]:
-    """Like `_files_with_names`, if the check could not register names of its own, and must look for the bots'. Such a
-    name counts only if no chat message has it, or if it is in a file without messages."""
+    """Like `_files_with_names`, but uses the bots' names because the checker couldn't register its own. A name counts
+    only if it appears in no chat message, or is in a file without messages."""
     first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
     calls = [call for call in facts.calls_for(purpose, first_scan_time) if call.is_accepted and not call.mark]
     bot_names = {call.user or call.channel for call in calls} - {""}
@@ -292,10 +293,10 @@ def _only_in_messages(facts: Facts, call: ClientCall) -> Conclusion:
 
 
 def stores_messages(facts: Facts) -> Conclusion:
-    """Judge that accepted messages are written to a file in a volume, and are neither overwritten nor forgotten."""
+    """Check that accepted messages are written to a file in a volume, and are neither overwritten nor forgotten."""
     first_scan_time = min((scan.time for scan in facts.record.disk_scans), default=0.0)
     sent_calls = facts.marked_posts(until=first_scan_time)
-    # A short text, such as `oi`, is in a file by chance.
+    # A short string such as `oi` could appear in a file by chance.
     bot_texts = [
         call.text
         for call in facts.calls_for("publish", first_scan_time)
@@ -310,7 +311,7 @@ def stores_messages(facts: Facts) -> Conclusion:
         return worst(
             [*losses, _overwrite_each_other(facts, sent_calls), _forgets_on_restart(facts, "publish")]
         ) or _judge_volume(files, len(sent_calls))
-    # If the check's copies were neither published nor stored, the servers took them for repetitions.
+    # If the checker's copies were neither published nor stored, the servers treated them as duplicates.
     files = [file for file in files_containing(facts, bot_texts) if file.path in changed_paths]
     were_ignored = not any(map(facts.publications_of, sent_calls))
     if files and were_ignored:
@@ -323,8 +324,8 @@ def stores_messages(facts: Facts) -> Conclusion:
 
 
 def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
-    """Conclude if many messages that a server took are in no file. If only the oldest are missing, it may keep a fixed
-    number of them, which is only fragile."""
+    """Detect that many of a server's accepted messages are missing from the files. If only the oldest are missing, it
+    may cap its history, which is only fragile."""
     stored_texts = texts_found_in(disk_scans(facts))
     lost = [call for call in sent_calls if call.mark not in stored_texts]
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.first_action("stop") is None:
@@ -342,7 +343,7 @@ def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall])
 
 
 def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
-    """Conclude if a shared file never has the messages of all its writers at once."""
+    """Detect a shared file that never holds all its writers' messages at once."""
     shared = {file.location for file in shared_files(facts)}
     all_scans = [
         scan for scan in disk_scans(facts) if shared & {file.location for file in scan.files if not file.is_torn}
@@ -362,7 +363,7 @@ def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Con
 
 
 def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
-    """Judge files that have the data: ok if one is in a volume, else fragile."""
+    """Evaluate files that have the data: ok if one is in a volume, else fragile."""
     paths = name_list(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
@@ -373,9 +374,9 @@ def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
 
 
 def _forgets_on_restart(facts: Facts, purpose: Purpose) -> Conclusion | None:
-    """Conclude if a restarted server has lost all that it had written."""
+    """Detect a server that lost everything it had written when it restarted."""
     calls = [call for call in marked_writes(facts) if call.purpose == purpose]
-    # A channel that a message names returns to the file with the next such message, so it shows nothing.
+    # A channel name reappears in the file with the next message sent to it, so it proves nothing.
     marks = {call.mark for call in calls if call.purpose != "create" or first_use_time(facts, call) == NEVER}
     marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
     failures = [
@@ -391,9 +392,9 @@ def _forgets_on_restart(facts: Facts, purpose: Purpose) -> Conclusion | None:
 def _forgot_after_outage(
     facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose
 ) -> Conclusion | None:
-    """Conclude if, after an outage, a server's files have none of `texts_before`."""
+    """Detect that, after an outage, a server's files have none of `texts_before`."""
     scans_after = disk_scans(facts, outage.name, outage.until)
-    # One scan may catch a file that the server is just writing anew.
+    # A single scan may catch a file while the server is rewriting it.
     was_read_twice = len(scans_after) >= 2 and all(scan.is_complete for scan in scans_after)
     has_kept_some = texts_before & stored_by(facts, outage.name, outage.until)
     if not texts_before or not was_read_twice or has_kept_some:
@@ -418,7 +419,7 @@ def _forgot_after_outage(
 
 
 def has_own_files(facts: Facts) -> Conclusion:
-    """Judge that no two servers write their data to the same file."""
+    """Check that no two servers write their data to the same file."""
     if len(facts.servers) < 2:
         return too_few_servers()
     if shared := shared_files(facts):
@@ -439,8 +440,8 @@ def has_own_files(facts: Facts) -> Conclusion:
 
 
 def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
-    """Return the check's writes that this server should have a copy of: another server stored them, and they were sent
-    while this one was at work, before the first fault."""
+    """Return the checker's writes that this server should have replicated: those stored by another server while this
+    one was serving, before the first fault."""
     served_calls = facts.answered_calls(server)
     # A server that has answered a few requests has had the time to connect to the others.
     since = served_calls[min(CASES_MIN, len(served_calls) - 1)].request.time if served_calls else NEVER
@@ -452,13 +453,13 @@ def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
 
 
 def _needs_of_marks(facts: Facts) -> str:
-    """Return the rules to blame for missing marks: those about publishing and bots, if no message was ever accepted.
-    The check makes its messages from one that a bot has sent."""
+    """Return the rules that explain missing marks: the publishing and bot rules, if no message was ever accepted. The
+    checker derives its messages from a bot's."""
     return "" if any(call.is_accepted for call in facts.calls_for("publish")) else "P14 P19"
 
 
 def _judge_shared_files(facts: Facts) -> Conclusion | None:
-    """Conclude if the servers share files instead of replicating: wrong if that loses messages, else it differs."""
+    """Detect servers that share files instead of replicating: wrong if messages are lost, otherwise "differs"."""
     if not (shared := shared_files(facts) or standby_files(facts)):
         return None
     sentence = _(
@@ -471,7 +472,7 @@ def _judge_shared_files(facts: Facts) -> Conclusion | None:
 
 
 def replicates(facts: Facts) -> Conclusion:
-    """Judge that what one server has stored reaches the files of every other."""
+    """Check that what one server has stored reaches the files of every other."""
     if len(facts.servers) < 2:
         return too_few_servers()
     conclusion = _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers)
@@ -479,7 +480,7 @@ def replicates(facts: Facts) -> Conclusion:
 
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:
-    """Judge whether one server has what the others stored. What it fetches only after its restart does not count."""
+    """Check whether one server has what the others stored. What it fetches only after its restart does not count."""
     expected = _calls_to_replicate(facts, server)
     messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
@@ -501,11 +502,11 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
 
 
 def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion | None:
-    """Conclude if a server has none of the channels, or none of the logins, that other servers took."""
+    """Detect a server that has none of the channels, or none of the logins, that the others accepted."""
     own_calls = {served_call.call for served_call in facts.served_calls[server]}
     for purpose, label in (("create", _("channels")), ("login", _("logins"))):
         calls_to_others = [call for call in expected if call.purpose == purpose and call not in own_calls]
-        # A channel that a message names may be in the file only for that reason.
+        # A channel name may be in the file only because a message mentions it.
         unused = [
             call
             for call in calls_to_others
@@ -518,7 +519,8 @@ def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected:
 
 
 def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion:
-    """Judge a server that lacks replicated messages: wrong if many, fragile if few, a question if it is not certain."""
+    """Evaluate a server that lacks replicated messages: wrong if many, fragile if few, a question if it is not
+    certain."""
     sentence = _(
         "{name} lacks {count} of {total} messages that other servers stored.",
         name=server,
@@ -526,7 +528,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
         total=len(expected),
     )
     all_scans = disk_scans(facts, server)
-    # If the bots' messages did arrive, the servers took the check's copies for repetitions.
+    # If the bots' messages did arrive, the servers treated the checker's copies as duplicates.
     own_texts = {served_call.call.text for served_call in facts.served_calls[server]}
     texts = {
         call.text
@@ -547,7 +549,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
 
 
 def catches_up(facts: Facts) -> Conclusion:
-    """Judge that a restarted server gets the messages that were sent while it was down. If not, it is only fragile."""
+    """Check that a restarted server gets the messages that were sent while it was down. If not, it is only fragile."""
     if not facts.kill_outages or not facts.survivors_of(facts.kill_outages[0]):
         return too_few_servers()
     if sharing := _judge_shared_files(facts):

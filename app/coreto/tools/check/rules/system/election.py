@@ -1,13 +1,13 @@
-"""Rules about the election of the coordinator in a group's system, and its announcement.
+"""Rules for electing and announcing a system's coordinator.
 
-The check kills the server that seems to coordinate, and restarts it later. Who coordinates shows in two ways: in
-*claims*, messages that name a coordinator, of which *announcements* are the published ones; and in which server the
-others ask for the time. A server must ask once every `sync_messages` client messages, and may notice a dead coordinator
-only then. So a server is accused only if it has answered enough requests to have had that occasion.
+The checker kills the apparent coordinator and later restarts it. It identifies the coordinator from *claims* (messages
+that name one; published claims are *announcements*) and from which server the others ask for the time. A server must
+ask once every `sync_messages` client messages, and may not notice a dead coordinator until then. It is therefore blamed
+only if it answered enough requests to reach that point.
 
-The rules are P28 (`elects`), P29 (`announces`) and P30 (`keeps_one_coordinator`). `rule.py` explains the results, and
-the helpers that "conclude if" or return None. The other rules in `needs` are P3 (enough servers run), P13 and P14
-(servers can publish), P25 (the reference lists only live servers) and P27 (servers ask for the time).
+The rules are P28 (`elects`), P29 (`announces`) and P30 (`keeps_one_coordinator`). See `rule.py` for the results and
+helper conventions. `needs` also refers to P3 (enough servers run), P13 and P14 (servers can publish), P25 (the
+reference lists only live servers) and P27 (servers ask for the time).
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ from coreto.tools.check.system.steps import OUTAGE_SECONDS, SETTLE_SECONDS, SHOR
 from coreto.tools.check.system.timeline import Outage
 
 TOPIC = "servers"
-"""The topic on which the assignment demands the announcements. A correction of the reading may name another topic. The
-check then finds the announcements there, but they are still on the wrong one."""
+"""The required topic for announcements. A correction to the reading can point the checker to another topic, but
+announcements there still count as misplaced."""
 CHANGES_MAX = 10
 """The coordinator may change this often without any fault, plus once for each server that starts. More changes are not
 explained by a race."""
@@ -60,8 +60,9 @@ def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
 
 
 def _survivors_had_time(facts: Facts, outage: Outage, seconds: float) -> bool:
-    """Whether the survivors could have noticed the death: the outage lasted `seconds`, and each answered the requests
-    of two intervals. If they ask the reference for its list, that must have had time to remove the dead server."""
+    """Whether the survivors could have noticed the failure: the outage lasted `seconds`, and each answered two
+    intervals' worth of requests. If they use the reference's list, it must also have had time to drop the dead
+    server."""
     survivors = facts.survivors_of(outage)
     request_count = 2 * (facts.edition.numbers.sync_messages or 1)
     has_worked = all(
@@ -93,7 +94,7 @@ def _no_coordinator_killed(facts: Facts) -> Conclusion:
 
 
 def elects(facts: Facts) -> Conclusion:
-    """Judge that, when the coordinator dies, the survivors choose one new coordinator among themselves."""
+    """Check that, when the coordinator dies, the survivors choose one new coordinator among themselves."""
     if outages := _nobody_coordinates(facts):
         sentence = _(
             "The check killed {names} in turn. No server called an election, named a coordinator, or asked "
@@ -125,7 +126,7 @@ def elects(facts: Facts) -> Conclusion:
 
 
 def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> Conclusion:
-    """Judge an outage in which a new coordinator was named: wrong if several survivors each took the role."""
+    """Evaluate an outage in which a new coordinator was named: wrong if several survivors each took the role."""
     survivors = facts.survivors_of(outage)
     sentence = _(
         "{seconds} s after {name} died, {chosen} was the coordinator.",
@@ -154,7 +155,7 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
 
 
 def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
-    """Judge an outage in which no new coordinator was named: wrong only if the survivors had time and work enough."""
+    """Evaluate an outage with no new coordinator: wrong only if the survivors had enough time and traffic."""
     sentence = _(
         "{name} was the coordinator and died. In {seconds} s, no other server was named.",
         name=outage.name,
@@ -162,8 +163,8 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
     )
     if not _survivors_had_time(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
         return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
-    # Messages that were not understood may have been an election. So may the calls to one, unless the servers asked for
-    # the time before: they would then ask the winner too, and that would have shown it.
+    # An election may be hidden in unrecognised messages. Election calls leave the same doubt, unless the servers
+    # requested the time before: they would then ask the winner too, revealing it.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
     unclear_messages = {*facts.unrecognised_peer_messages, *(() if used_to_ask else facts.election_calls)}
     answered = [
@@ -197,7 +198,7 @@ def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
 
 
 def announces(facts: Facts) -> Conclusion:
-    """Judge that a server publishes the new coordinator on the topic `servers`."""
+    """Check that a server publishes the new coordinator on the topic `servers`."""
     if not facts.has_publisher:
         return _cannot_announce()
     if _was_topic_subscribed(facts) and (outages := _nobody_coordinates(facts)):
@@ -247,7 +248,7 @@ def _was_topic_subscribed(facts: Facts) -> bool:
 
 
 def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
-    """Judge an outage without a new announcement: wrong only if one was due, and the check would have heard it."""
+    """Evaluate an outage without a new announcement: wrong only if one was due, and the checker would have heard it."""
     unread = [
         message
         for message in facts.servers_topic_messages
@@ -260,7 +261,7 @@ def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
         return wrong(sentence, successor.message, unless=unread)
     if facts.announcements and _is_listed_as_alive(facts, outage):
         return question(_("No new coordinator was announced."), *unread[:2], needs="P25 P28")
-    # With several survivors that have announced before, the silence is rather the fault of their election (P28).
+    # If several survivors have announced before, the silence more likely means that their election failed (P28).
     is_announcing_at_fault = len(facts.survivors_of(outage)) == 1 or not facts.announcements
     if is_heard and is_announcing_at_fault and _survivors_had_time(facts, outage, OUTAGE_SECONDS):
         sentence = _("{name} died, and no new coordinator was announced on 'servers'.", name=outage.name)
@@ -269,7 +270,7 @@ def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
 
 
 def _election_without_announcement(facts: Facts) -> Conclusion:
-    """Conclude if an election was held while the check listened, and nothing came on the topic."""
+    """Detect an election held while the checker was listening, with nothing published on the topic."""
     since = max(facts.subscribed_since(server, facts.meaning.topic) for server in facts.servers)
     calls = [
         message
@@ -286,7 +287,7 @@ def _election_without_announcement(facts: Facts) -> Conclusion:
 
 
 def keeps_one_coordinator(facts: Facts) -> Conclusion:
-    """Judge that all servers agree on one coordinator after the killed one has returned."""
+    """Check that all servers agree on one coordinator after the killed one has returned."""
     if not facts.has_publisher:
         return _cannot_announce()
     if (outage := facts.election_outage) is None:
@@ -295,9 +296,9 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
     if len(served_after_restart) <= request_count:
         return question(_("{name} did too little after its restart.", name=outage.name))
-    # The first third of the returned server's work is left to the servers for agreeing.
+    # Allow the first third of the restarted server's requests for the servers to converge.
     settled_at = served_after_restart[len(served_after_restart) // 3].request.time
-    # An announcement that is sent right after a start is lost only sometimes, so every return counts.
+    # An announcement sent right after startup is lost only intermittently, so consider every restart.
     relevant_outages = [
         kill
         for kill in facts.kill_outages
@@ -316,7 +317,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
 
 
 def _keeps_changing(facts: Facts) -> Conclusion | None:
-    """Ask a question if the announced coordinator changes again and again while no server is down."""
+    """Return a question if the announced coordinator changes again and again while no server is down."""
     for span in facts.fault_free_spans:
         changes = [new.message for old, new in pairwise(facts.announcements_between(*span)) if old.server != new.server]
         if len(changes) > CHANGES_MAX + len(facts.servers):
@@ -332,7 +333,7 @@ def _self_announcements(facts: Facts, since: float, until: float) -> list[Coordi
 
 
 def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Conclusion | None:
-    """Conclude if servers announce themselves in turn, as in A, B, A. One change alone is an ordinary takeover."""
+    """Detect servers that take turns announcing themselves, as in A, B, A. A single change is a normal takeover."""
     claims = _self_announcements(facts, since, until)
     if sum(claim.server != next_claim.server for claim, next_claim in pairwise(claims)) < 2:
         return None
@@ -344,7 +345,7 @@ def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Con
 
 
 def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Conclude if, after a server's return and the last announcement, C asks B for the time while B asks A.
+    """Detect that, after a server's return and the last announcement, C asks B for the time while B asks A.
 
     The two requests must take turns. C→B and then B→A may be a change of the coordinator, but C→B, B→A, C→B is not.
     """
@@ -367,8 +368,8 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Conclude `ok` if every running server exchanges the time with one and the same coordinator after the return. That
-    is only a question if the killed one was never replaced."""
+    """Return `ok` if every running server syncs with the same coordinator after the restart, or a question if the
+    killed one was never replaced."""
     until = outage.next_fault_time
     since = max([settled_at, *(claim.message.time for claim in facts.announcements_between(settled_at, until))])
     exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled_at, until)
@@ -386,7 +387,7 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
 
 
 def _all_name_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Conclude `ok` if all followers name one coordinator, or it alone keeps announcing itself."""
+    """Return `ok` if all followers name one coordinator, or it alone keeps announcing itself."""
     claims = [claim for claim in facts.coordinator_claims if settled_at < claim.message.time < outage.next_fault_time]
     agreed = {claim.server for claim in claims}
     is_unanimous = {claim.message.author for claim in claims} | agreed >= set(facts.servers)
@@ -401,8 +402,8 @@ def _all_name_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion
 
 
 def _is_sole_time_source(facts: Facts, server: str, exchanges: list[Message], outage: Outage) -> bool:
-    """Whether the last exchanges of the time have this server for their one coordinator. Two servers that ask each
-    other may both take themselves for it, unless one was named after the return."""
+    """Whether this server is the only coordinator in the latest time exchanges. Two servers that ask each other may
+    both think they are the coordinator, unless one was named after the restart."""
     recent_exchanges = exchanges[-2 * len(facts.servers) :]
     hubs = hubs_of(recent_exchanges)
     is_mutual = len(hubs) > 1 and len({message.receiver for message in recent_exchanges}) > 1
@@ -412,7 +413,7 @@ def _is_sole_time_source(facts: Facts, server: str, exchanges: list[Message], ou
 
 
 def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Conclude if, after a return, servers that otherwise exchange the time do much work without one coordinator."""
+    """Detect servers that normally sync clocks but, after a restart, serve many requests with no common coordinator."""
     request_count = facts.edition.numbers.sync_messages or 1
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
     # Three intervals: the first third is left out, because the election after the return may still go on.
@@ -420,7 +421,7 @@ def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
         return None
     since = served_after_restart[len(served_after_restart) // 3].request.time
     until = outage.next_fault_time
-    # Silence proves something only if the servers otherwise ask at the demanded interval.
+    # Silence proves something only if the servers otherwise ask at the required interval.
     gaps = []
     for server in facts.servers:
         time_requests = [request for request in facts.time_requests if request.author == server]

@@ -1,5 +1,4 @@
-"""Helpers for the rules that demand something of every message of a system: a format (P9), a timestamp (P10), and a
-logical clock (P21).
+"""Helpers for the rules that apply to every message: format (P9), timestamp (P10) and logical clock (P21).
 
 `MessageScope` sorts the messages into three groups. A `demanded` message without the field is wrong. For an `ambiguous`
 one the assignment is unclear, so the result is only "differs". `signals`, such as a worker's READY, have no room for a
@@ -29,7 +28,7 @@ def examples(facts: Facts, messages: list[Message]) -> list[Message]:
 def fully_decoded(messages: list[Message]) -> list[Message]:
     """Return the messages of which every field is known, so that a field that was not found is really absent.
 
-    Now and then, the bytes of one binary format happen to be a valid value of another, and are misread. So a message in
+    Occasionally, the bytes of one binary format happen to be a valid value of another, and are misread. So a message in
     another format than the usual one is left out if that format is rare, or if the usual format can read it too. JSON
     is always accepted.
     """
@@ -68,8 +67,8 @@ def signals_left_out(scope: MessageScope) -> list[Skipped]:
 def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) -> Skipped:
     """Describe messages that could not be read well enough to judge them.
 
-    They could change the verdict if they are most of one program's `demanded` messages of one kind. Otherwise the
-    readable ones show what that code sends. So do the others if just one or two were misread as another format.
+    They could change the verdict if they make up most of a program's `demanded` messages of one kind. Otherwise the
+    readable ones are representative, as they are when only one or two were misread as another format.
     """
 
     def kind(message: Message) -> tuple[str, str, str]:
@@ -103,7 +102,7 @@ def _bare_publications(facts: Facts, messages: list[Message]) -> list[Message]:
 
 
 def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
-    """Judge that every fully decoded message has a field.
+    """Check that every fully decoded message has a field.
 
     `template` is the sentence about the messages without it, with the placeholders `count`, `total` and `names`.
     """

@@ -1,10 +1,10 @@
-"""Applies every rule to the facts of a group's system, and then adjusts each conclusion by principles common to all.
+"""Applies every rule to a system's facts, then makes the adjustments common to all rules.
 
-The check infers what a group's messages mean, and can be mistaken. Where it may be, a result becomes a *question*: "no
-verdict", which the teacher decides.
+The checker infers what a group's messages mean, and can get it wrong. When in doubt, it turns the result into a
+*question*: "no verdict", for the teacher to decide.
 
 - A result stands only if it is the same without the guessed rows of the reading (`_resting_on_guess`).
-- A `wrong` for a missing message becomes a question if the check itself may have caused that, or the capture has gaps
+- A `wrong` for a missing message becomes a question if the checker itself may have caused that, or the capture has gaps
   (`_unless_excused`).
 - An `ok` becomes a question if a finding of the tap contradicts it (`_unless_contradicted`).
 - A group's own correction of the reading cannot turn a `wrong` into points (`_overturned_by_the_group`).
@@ -34,10 +34,10 @@ from coreto.tools.compose.plan import VISITOR
 CAPTURE_GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
 """The tap's reasons for unread connections that may have carried ZeroMQ messages."""
 GUESSES_TRIED = 8
-"""To find the guess on which a verdict rests, up to this many guessed rows are left out, one at a time."""
+"""Maximum guessed rows to omit, one at a time, when looking for the guess that a verdict depends on."""
 EXAMPLES_MAX = 3
 DEMANDS_WITHOUT_STEPS = ("members", "printing")
-"""Demands that can be judged from any record, also from one that was made for an edition without them."""
+"""Requirements that can be evaluated from any record, even one made for an edition without them."""
 
 
 def conclusions(
@@ -67,7 +67,7 @@ def conclusions(
         ):
             conclusion = _overturned_by_the_group(uncorrected_conclusions[rule], conclusion)
         conclusion = _after_crash(rule, conclusion, facts)
-        if conclusion.result == "no verdict" and not facts.servers:  # the check took none of its steps
+        if conclusion.result == "no verdict" and not facts.servers:  # the checker ran none of its steps
             conclusion = conclusion._replace(needs=["P1"])
         conclusion_by_rule[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
     return _with_first_causes(conclusion_by_rule, facts)
@@ -83,10 +83,10 @@ def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> 
 
 
 def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Let a question depend on P1, the rule that no container crashes, if a crash explains it.
+    """Make a question depend on P1 (no container crashes) if a crash explains it.
 
-    That is so if the question names the crashed program, or if it is about something that was never seen. A crashed bot
-    does not explain the latter while other bots work.
+    This applies if the question names the crashed program or concerns something never observed. A crashed bot doesn't
+    explain the latter while other bots are working.
     """
     if conclusion.result != "no verdict" or not facts.crashed_containers or conclusion.rows or rule.number == "P1":
         return conclusion
@@ -130,7 +130,7 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
         conclusion = _unless_contradicted(rule, conclusion, facts)
     if conclusion.result != "wrong":
         return _unless_skipped(conclusion)
-    if not rule.demands:  # only the assignment makes something wrong
+    if not rule.demands:  # advice can never be wrong
         return conclusion._replace(result="fragile")
     if conclusion.unless:
         return _as_question(
@@ -154,7 +154,6 @@ def _unless_skipped(conclusion: Conclusion) -> Conclusion:
 
 
 def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
-    """Turn a conclusion into a question, for this reason."""
     evidence = list(dict.fromkeys((*conclusion.messages, *messages)))
     sentence = conclusion.sentence or _("Cases examined: {count}.", count=conclusion.cases)
     return conclusion._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=evidence)
@@ -172,7 +171,7 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
 
 
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Turn a `wrong` into a question if the capture has gaps, or the check's own request had stopped a program."""
+    """Turn a `wrong` into a question if the capture has gaps, or the checker's own request had stopped a program."""
     if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
         return _as_question(conclusion, _("But a part of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
@@ -198,7 +197,7 @@ def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts)
 
 
 def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, reading: Sequence[MeaningRow]) -> Conclusion:
-    """Give a question the rows that could answer it, and something to look at if its rule has cited nothing."""
+    """Attach the rows that could resolve a question, plus fallback evidence if its rule cited none."""
     if conclusion.result != "no verdict":
         return conclusion
     doubtful_rows = [
@@ -263,7 +262,7 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
 
     for rule, conclusion in conclusion_by_rule.items():
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
-        if "P1" in needs:  # the same words for all, so that a report lists these rules in one line
+        if "P1" in needs:  # identical wording lets the report list these rules on one line
             sentence = _("This rule could not be tested, because a container crashed. P1 shows its error.")
             if not facts.crashes:
                 sentence = _("This rule could not be tested, because no server was recognised. See P1.")
@@ -279,7 +278,7 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
 
 
 def findings_about_group(facts: Facts) -> list[FindingSummary]:
-    """Return the tap's findings that neither the check's requests nor its faults have caused."""
+    """Return the tap's findings that neither the checker's requests nor its faults have caused."""
     return [
         finding
         for finding in facts.summary.findings

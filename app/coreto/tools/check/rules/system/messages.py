@@ -1,10 +1,10 @@
-"""Rules about a student group's containers (P1 to P3, P35), and about the form of their messages (P8 to P10).
+"""Rules for a group's containers (P1 to P3, P35) and message format (P8 to P10).
 
 An edition with *fixed names* prescribes the names of services and fields, and the *envelope* `{service, data}` around
 them. A message is *transparent* if all of it was decoded, so that a field that was not found is really absent.
 
-`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P1 is that no container
-crashes, P5 the login, and P14 and P15 the publication of channel and direct messages.
+See `rule.py` for the results and helper conventions. `needs` refers to P1 (no container crashes), P5 (logins), and P14
+and P15 (channel and direct messages are published).
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ from one to the next."""
 
 
 def starts(facts: Facts) -> Conclusion:
-    """Judge that no container crashes before the first fault, and that some client gets a reply."""
+    """Check that no container crashes before the first fault, and that some client gets a reply."""
     if facts.crashes:
         return _describe_crashes(facts)
     if not any(call.reply for call in facts.calls):
@@ -78,8 +78,8 @@ def starts(facts: Facts) -> Conclusion:
 
 
 def _describe_crashes(facts: Facts) -> Conclusion:
-    """Return a question that shows the error of each container that crashed. It is no `wrong`, because the check's own
-    limits may be the cause. Replicas that printed the same lines are shown once."""
+    """Return a question showing each crashed container's error. The result isn't `wrong` because the checker's own
+    limits may be the cause. Replicas with identical output are shown once."""
     first = facts.crashes[0]
     sentence = _(
         "{name} exited with status {status} before any fault. The cause may be in the project, or in the check's "
@@ -97,7 +97,7 @@ def _describe_crashes(facts: Facts) -> Conclusion:
 
 
 def speaks_zeromq(facts: Facts) -> Conclusion:
-    """Judge that the group's programs send each other ZeroMQ messages."""
+    """Check that the group's programs send each other ZeroMQ messages."""
     group_messages = [message for message in facts.messages if VISITOR not in (message.author, message.receiver)]
     return (
         ok_if_enough(group_messages)
@@ -107,13 +107,13 @@ def speaks_zeromq(facts: Facts) -> Conclusion:
 
 
 def has_replicas(facts: Facts) -> Conclusion:
-    """Judge that as many servers and bots run as the assignment demands."""
+    """Check that as many servers and bots run as the assignment requires."""
     numbers = facts.edition.numbers
     return _has_enough(facts, numbers.servers or 1, numbers.bots or 1, "")
 
 
 def has_replicas_for_members(facts: Facts) -> Conclusion:
-    """Judge that the demanded servers and bots run for each member of the group."""
+    """Check that the required servers and bots run for each member of the group."""
     numbers = facts.edition.numbers
     members = numbers.members or 1
     servers = members * (numbers.servers or 1)
@@ -153,7 +153,7 @@ def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusio
 
 
 def has_envelope(facts: Facts) -> Conclusion:
-    """Judge that requests and replies are `{service, data}`, with the assignment's names for services and fields."""
+    """Check that requests and replies are `{service, data}`, with the assignment's names for services and fields."""
     examined = []
     for message, service, fields, is_request in _expected_envelopes(facts):
         data = message.value_of("data")
@@ -186,10 +186,10 @@ def has_envelope(facts: Facts) -> Conclusion:
 
 
 def _refuses_well_formed(facts: Facts) -> Conclusion | None:
-    """Ask a question if the servers refused every request for one service, also the check's correct ones.
+    """Return a question if the servers refused every request for a service, even the checker's valid ones.
 
-    They may read its fields under other names, which no message shows. A channel that exists already, or an unknown
-    recipient, is a fair reason to refuse.
+    They may expect different field names, which the traffic can't reveal. An existing channel or an unknown recipient
+    is a valid reason to refuse.
     """
     for service, rule in (("login", "P5"), ("channel", ""), ("publish", "P14"), ("message", "P15")):
         calls = [call for call in facts.calls if call.reply and call.request.value_of("service") == service]
@@ -239,17 +239,17 @@ def _expected_service(facts: Facts, request: Message, used_services: set[tuple[s
     expected_service = SERVICES.get(facts.purpose(request), "")
     if sent_service in SERVICES.values():
         return sent_service
-    # The reason "first" marks a server's first request to the reference, which is taken to ask for its rank.
+    # The reason "first" marks a server's first request to the reference, which is assumed to ask for its rank.
     is_further = request.receiver == facts.reference and facts.meaning.reason(request.wire) != "first"
     is_addition = is_further and not says("list" if expected_service == "list" else "heartbeat", sent_service)
     return "" if (request.sender, expected_service) in used_services or is_addition else expected_service
 
 
 def has_format(facts: Facts) -> Conclusion:
-    """Judge that messages are encoded in a format that the assignment allows, such as MessagePack.
+    """Check that messages use a format that the assignment allows, such as MessagePack.
 
-    First come the messages that the demand clearly covers, where another format is wrong. Then come also those that it
-    may cover, where another format only differs.
+    Start with the messages that the requirement clearly covers, where another format is wrong. Then add the ambiguous
+    ones, where it is only "differs".
     """
     allowed_formats: set[str] = {*facts.edition.formats}
     if "binary" in allowed_formats:
@@ -297,7 +297,7 @@ def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
 
 
 def has_timestamps(facts: Facts) -> Conclusion:
-    """Judge that every message has a timestamp, which is neither copied from the request nor always the same."""
+    """Check that every message has a timestamp, which is neither copied from the request nor always the same."""
     # The edition with fixed names leaves the shape of a channel's publication open.
     exempt_messages = set(facts.posts) if facts.has_fixed_names else set()
     demanded = [message for message in facts.specified_messages if message not in exempt_messages]
@@ -310,8 +310,8 @@ def has_timestamps(facts: Facts) -> Conclusion:
             for served_call in facts.answered_calls(server)
             if served_call.call.mark and served_call.call.purpose == "publish"
         ]
-        # The check repeats old requests of bots, so an echo is plainly stale. Twice the usual number of cases keeps a
-        # coincidence from accusing a server.
+        # The checker replays old bot requests, so an echoed time is clearly stale. Require twice the usual number of
+        # cases to rule out coincidence.
         if len(checker_posts) > 2 * CASES_MIN and all(
             served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts
         ):
@@ -333,7 +333,7 @@ def _lacks_time(message: Message) -> bool:
 
 def _precise_times(message: Message) -> frozenset[object]:
     """Return the values in a message that could be a time. Return none if one has no seconds, such as `12:30`: two such
-    times may rightly be equal."""
+    times may legitimately be equal."""
     times = frozenset(
         leaf.value for leaf in message.leaves if message.may_be_time(leaf) and not isinstance(leaf.value, list | dict)
     )
@@ -342,16 +342,16 @@ def _precise_times(message: Message) -> frozenset[object]:
 
 
 def _echoes_time(request: Message, reply: Message) -> bool:
-    """Whether nothing in a reply could be a time but the request's own."""
+    """Whether the only possible timestamp in a reply is the request's own."""
     times = _precise_times(reply) if reply.is_transparent else frozenset()
     return bool(times) and times <= _precise_times(request)
 
 
 def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
-    """Conclude if a program keeps one timestamp for long, in different messages at several moments.
+    """Detect a program that reuses one timestamp for a long time, across different messages and several moments.
 
-    A single message may have waited before it left, so one moment proves nothing. Publications, and replies that repeat
-    their request's time, are left out: their time may be somebody else's.
+    A single message may have been queued, so one moment is inconclusive. Publications and replies that echo their
+    request's time are excluded: their timestamp may come from another program.
     """
     messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
     for message in messages:
@@ -360,12 +360,12 @@ def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
         if times and message.pattern != "publication" and not (request and times <= _precise_times(Message(request))):
             messages_by_timestamp[message.author, times].append(message)
     for (name, times), alike_messages in messages_by_timestamp.items():
-        # A Unix time in a float of 32 bits has steps of 128 s, so it rightly stays the same.
+        # A Unix time in a 32-bit float has a resolution of 128 s, so repeats are expected.
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
         distinct_messages = {message.body: message for message in alike_messages}.values()
         moments = {message.time // MOMENT_SECONDS for message in distinct_messages}
         has_one_timestamp = all(other_times == times for author, other_times in messages_by_timestamp if author == name)
-        # A program whose timestamp changes at other times gets the benefit of two more moments.
+        # Require two more moments if the program's timestamp does change at other times.
         if not is_coarse and len(moments) >= (CASES_MIN if has_one_timestamp else CASES_MIN + 2):
             seconds = round(alike_messages[-1].time - alike_messages[0].time)
             return wrong(

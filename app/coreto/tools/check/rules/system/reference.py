@@ -1,9 +1,7 @@
-"""Rules about the reference of a group's system: its ranks (P24), its list of servers (P25), and the heartbeats that it
-gets (P26).
+"""Rules for a system's reference: ranks (P24), the server list (P25) and heartbeats (P26).
 
-A message is *transparent* if all of it was decoded, so that a field that was not found is really absent. `rule.py`
-explains the results, and the helpers that "conclude if" or return None. The other rules in `needs` are P3 (enough
-servers run) and P4 (the servers answer).
+A message is *transparent* if it was fully decoded, so a field that wasn't found is really absent. See `rule.py` for the
+results and helper conventions. `needs` also refers to P3 (enough servers run) and P4 (the servers answer).
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ from coreto.tools.check.system.timeline import Outage
 
 
 def _without_reference(facts: Facts) -> Conclusion:
-    """Judge a system in which no reference was recognised: wrong, unless a container of unknown role may be it."""
+    """Evaluate a system in which no reference was recognised: wrong, unless a container of unknown role may be it."""
     if not facts.servers:
         return question(_("No server was recognised."))
     sentence = _("No container is a reference: the servers ask none.")
@@ -47,7 +45,7 @@ def _without_reference(facts: Facts) -> Conclusion:
 
 
 def has_ranks(facts: Facts) -> Conclusion:
-    """Judge that each server gets a rank from the reference, and no two get the same."""
+    """Check that each server gets a rank from the reference, and no two get the same."""
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
     replies = {server: facts.replies_to(requests) for server, requests in facts.requests_to_reference.items()}
@@ -66,7 +64,7 @@ def has_ranks(facts: Facts) -> Conclusion:
 
 
 def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusion | None:
-    """Judge a server for which no rank was recognised."""
+    """Evaluate a server for which no rank was recognised."""
     requests = facts.requests_to_reference[server]
     if (
         not requests
@@ -106,7 +104,7 @@ def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
 
 
 def keeps_list(facts: Facts) -> Conclusion:
-    """Judge that the reference lists each live server once, with its rank, and removes one that has died."""
+    """Check that the reference lists each live server once, with its rank, and removes one that has died."""
     if not facts.reference:
         return _without_reference(facts)
     if not (lists := [reply for _request, reply in facts.server_listings]):
@@ -123,10 +121,10 @@ def keeps_list(facts: Facts) -> Conclusion:
 
 
 def _lists_without(facts: Facts, server: str) -> Skipped:
-    """Count the lists that lack a running server that has registered.
+    """Count the lists that omit a running, registered server.
 
-    The assignment sets no time limit for a heartbeat, so such a list is not `wrong`. It needs the teacher if the server
-    had just reported, or if it keeps dropping out between its heartbeats.
+    The assignment sets no heartbeat timeout, so such a list is not `wrong`. The teacher must review it if the server
+    had just reported, or keeps dropping out between heartbeats.
     """
     contacts = facts.replies_to(
         request for request in facts.requests_to_reference[server] if facts.purpose(request) in ("rank", "heartbeat")
@@ -155,7 +153,7 @@ def _lists_without(facts: Facts, server: str) -> Skipped:
 
 
 def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
-    """Conclude if a list after the first fault has a server twice, as when a restart adds a second entry."""
+    """Detect when a list after the first fault has a server twice, as when a restart adds a second entry."""
     if reply.time <= facts.first_fault_time:
         return None
     entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
@@ -175,7 +173,7 @@ def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
 
 
 def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Judge the lists during one outage; return None if they do not show whether the dead server is removed."""
+    """Evaluate the lists during one outage; return None if they do not show whether the dead server is removed."""
     if (removal := facts.first_list_without(outage)) is not None:
         seconds = round(removal.time - outage.since)
         return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
@@ -194,13 +192,13 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
 def judge_interval(
     facts: Facts, server: str, messages: Sequence[Message], demanded_interval: int, span: tuple[float, float]
 ) -> Conclusion | None:
-    """Conclude if a server does not send `messages` once every `demanded_interval` client messages. This serves for
-    heartbeats, and for requests for the time.
+    """Detect a server that doesn't send `messages` (heartbeats or time requests) once every `demanded_interval` client
+    messages.
 
-    Groups disagree on whether all requests count, or only those to publish, and on whether the last one does. So each
-    interval is counted both ways, in `requests` and in `publications`, and is wrong only if even the smaller count is
-    too high by more than 1. Three faults are looked for: a timer instead of a count, a usual interval that is too long,
-    and one very long gap.
+    Groups disagree on whether to count all requests or only publish requests, and whether to include the last one. Each
+    interval is therefore counted both ways, in `requests` and `publications`, and is wrong only if even the smaller
+    count is too high by more than 1. This catches three bugs: a timer instead of a counter, a typical interval that is
+    too long, and a single very long gap.
     """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
@@ -232,7 +230,7 @@ def judge_interval(
 
 
 def sends_heartbeats(facts: Facts) -> Conclusion:
-    """Judge that each server keeps sending heartbeats to the reference, at the demanded interval if there is one."""
+    """Check that each server keeps sending heartbeats to the reference, at the required interval if there is one."""
     if not facts.servers or not facts.reference:
         return _without_reference(facts)
     return worst(_judge_heartbeats(facts, server) for server in facts.servers) or ok_if_enough([])
@@ -261,7 +259,7 @@ def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
 
 
 def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: float) -> Conclusion | None:
-    """Conclude if a server answered many requests after its last heartbeat, and sent no further one until `end`."""
+    """Detect a server that answered many requests after its last heartbeat without sending another by `end`."""
     demanded_interval = facts.edition.numbers.heartbeat_messages
     since = heartbeats[-1].time if heartbeats else 0.0
     served_calls = facts.answered_calls(server, since, end)
@@ -277,7 +275,7 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
     )
     requests = [request for request in facts.requests_to_reference[server] if request.time < end - 1]
     is_overdue = seconds > _overdue_seconds(facts, server, heartbeats)
-    # A server that still waits for a reply of the reference cannot send, so it is accused only if it got them all.
+    # A server waiting for the reference's reply cannot send, so blame it only if it received every reply.
     if is_overdue and len(facts.replies_to(requests)) == len(requests):
         unread = [
             message
@@ -291,8 +289,8 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
 def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:
     """Return the seconds of silence after which a heartbeat is overdue.
 
-    A server that goes by a timer may still send it, and gets the most time. One that has kept to the demanded number of
-    messages gets less, and one that must count messages but never sent a heartbeat gets none.
+    A timer-driven server may still send it, so it gets the most time. One that has kept to the required message count
+    gets less, and one that must count messages but never sent a heartbeat gets none.
     """
     demanded_interval = facts.edition.numbers.heartbeat_messages
     if demanded_interval and not facts.heartbeats(server):

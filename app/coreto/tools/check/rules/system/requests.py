@@ -1,12 +1,11 @@
-"""Rules about what the clients of a group's system ask for: replies (P4), logins (P5), and the lists of channels (P6)
-and users (P7).
+"""Rules for a system's client requests: replies (P4), logins (P5), and the channel (P6) and user (P7) lists.
 
-A *call* is a request with its reply as the client saw them, and a *served call* is the same as a server saw them. The
-check sends requests too, from the container `VISITOR`: copies of the bots' requests with a mark, and in an edition with
-fixed names also as the user `PERSON`.
+A *call* is a request and its reply as seen by the client; a *served call* is the server's view. The checker also sends
+requests, from the `VISITOR` container: marked copies of the bots' requests and, in an edition with fixed names, its own
+requests as the user `PERSON`.
 
-`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P8 is that requests have
-the assignment's names, and P18 that bots create channels.
+See `rule.py` for the results and helper conventions. `needs` refers to P8 (requests use the assignment's names) and P18
+(bots create channels).
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ from coreto.tools.compose.plan import VISITOR
 
 
 def answers(facts: Facts) -> Conclusion:
-    """Judge that the servers answer the bots' requests, and that the replies reach the bots."""
+    """Check that the servers answer the bots' requests, and that the replies reach the bots."""
     if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _reply_never_arrives(facts):
         return failure
     counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
@@ -45,7 +44,7 @@ def answers(facts: Facts) -> Conclusion:
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
-    """Conclude if a server left requests unanswered: wrong if it does so systematically, fragile if now and then.
+    """Detect when a server left requests unanswered: wrong if it does so systematically, fragile if occasionally.
 
     Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive.
     """
@@ -55,7 +54,7 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
         for served_call in facts.served_calls[server]
         if not served_call.reply and not served_call.call.reply and served_call.request.time < end
     ]
-    # The reply to a request from the last seconds may still have been on its way.
+    # The reply to a request from the last seconds may still have been in flight.
     ignored_bot_requests = [
         served_call
         for served_call in ignored
@@ -79,7 +78,7 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
 
 
 def _reply_never_arrives(facts: Facts) -> Conclusion | None:
-    """Conclude if a server answered a bot's last request long before any fault, and the reply never arrived."""
+    """Detect when a server answered a bot's last request long before any fault, and the reply never arrived."""
     last_calls = {calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers}
     until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
     for server in facts.servers:
@@ -97,7 +96,7 @@ def _reply_never_arrives(facts: Facts) -> Conclusion | None:
 
 
 def logs_in(facts: Facts) -> Conclusion:
-    """Judge that each bot logs in before it writes, and tries again if its login is refused."""
+    """Check that each bot logs in before it writes, and tries again if its login is refused."""
     logins = [call.request for call in facts.calls_for("login") if call.is_accepted and not call.mark]
     return worst(_judge_login(facts, bot) for bot in facts.bots) or ok_if_enough(logins, needs="P4")
 
@@ -133,7 +132,7 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
 
 
 def lists_channels(facts: Facts) -> Conclusion:
-    """Judge that a channel that a server has accepted is in its later lists."""
+    """Check that a channel that a server has accepted is in its later lists."""
     for server, call, later_list, is_listed in facts.creations:
         if not is_listed:
             sentence = _(
@@ -154,7 +153,7 @@ def lists_channels(facts: Facts) -> Conclusion:
 
 
 def _refuses_channels(facts: Facts) -> Conclusion | None:
-    """Conclude if the servers refused every request to create a channel, also a bot's for a name that is in no list."""
+    """Detect servers that refused every channel creation, even a bot's request for an unlisted name."""
     calls = facts.calls_for("create", facts.first_fault_time)
     calls_for_new_channels = [
         call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels
@@ -171,7 +170,7 @@ def _refuses_channels(facts: Facts) -> Conclusion | None:
 
 
 def lists_users(facts: Facts) -> Conclusion:
-    """Judge that the check's user, once logged in, is in a reply to `users`."""
+    """Check that the checker's user, once logged in, is in a reply to `users`."""
     logins = [call for call in facts.calls_for("login") if call.user == PERSON and call.is_accepted]
     users_calls = [call for call in facts.calls_for("users") if call.request.sender == VISITOR and call.reply]
     for call in users_calls:

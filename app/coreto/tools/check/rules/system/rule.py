@@ -1,4 +1,4 @@
-"""What a rule about a group's whole system is, and what it can conclude.
+"""System rules and their possible conclusions.
 
 A rule is a function from the `Facts` of a run to a `Conclusion`. The results are:
 
@@ -11,9 +11,8 @@ A rule is a function from the `Facts` of a run to a `Conclusion`. The results ar
 In a question, `needs` names the rules whose failure would explain it. In a `wrong`, `unless` holds messages that were
 not understood, which turn it into a question.
 
-A rule is made of helpers that each look for one situation, mostly a failure. "Conclude if" means that the helper
-returns a `Conclusion` if it finds that situation, and else None. So `a() or b()` gives the first finding, and `worst`
-the gravest.
+Rules are built from helpers that each detect one situation, usually a failure. A helper returns a `Conclusion` if it
+finds that situation, and None otherwise. `a() or b()` thus gives the first finding, and `worst` the most severe.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from coreto.tools.check.rules.rule import Result, Rule
 from coreto.tools.check.system.facts import Facts
 
 CASES_MIN = 3
-"""Something that happens at least this often is taken to be systematic, and not the chance result of a race."""
+"""Minimum occurrences for a behaviour to count as systematic rather than a race."""
 NAMES_SHOWN = 6
 
 _WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
@@ -53,11 +52,11 @@ class Conclusion(NamedTuple):
     time: float | None = None
     """When it happened, if that is not the time of the last message."""
     needs: Sequence[str] = ()
-    """For no verdict: the rules that demand what was missing. If one of them is broken, it is named as the cause."""
+    """For no verdict: the rules that require what was missing. If one of them failed, it is reported as the cause."""
     fix: str = ""
-    """The advice for this cause, if it is not the rule's usual one."""
+    """Cause-specific advice that overrides the rule's default."""
     unless: Sequence[Message] = ()
-    """Messages that were not understood, and may be what the rule misses. They turn the result into a question."""
+    """Unrecognised messages that may be the ones the rule failed to find. They turn the result into a question."""
     rows: Sequence[str] = ()
     """For no verdict: the rows of the reading that are in doubt."""
     is_cause: bool = False
@@ -68,12 +67,12 @@ class Conclusion(NamedTuple):
     """What this run left unexamined, beyond what the rule never examines."""
 
     def skipping(self, *skipped: Skipped) -> Conclusion:
-        """Return this conclusion with more that was skipped. An entry whose total is 0 is dropped."""
+        """Return a copy with additional skipped entries, dropping those whose total is 0."""
         return self._replace(skipped=[*self.skipped, *(entry for entry in skipped if entry.total > 0)])
 
 
 SystemRule = Rule[Callable[[Facts], Conclusion]]
-"""A rule about a system. A report lists it under the part of the assignment that has its first demand."""
+"""A rule about a system. A report lists it under the part of the assignment that has its first requirement."""
 
 
 def ok(sentence: str, *messages: Message | None, cases: int = 1) -> Conclusion:
@@ -100,7 +99,7 @@ def differs(sentence: str, *messages: Message | None, fix: str = "") -> Conclusi
 
 
 def question(sentence: str, *messages: Message | None, lines: Sequence[str] = (), needs: str = "") -> Conclusion:
-    """Conclude nothing. `needs`: the numbers of the rules whose failure would explain that, such as "P4 P8"."""
+    """Return "no verdict". `needs` lists the rules whose failure would explain it, such as "P4 P8"."""
     return Conclusion("no verdict", sentence, messages, lines, needs=needs.split())
 
 
@@ -109,8 +108,8 @@ def too_few_servers() -> Conclusion:
 
 
 def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
-    """Return the gravest of several conclusions, such as one for each server; None if there is none. If all are ok, the
-    result has the sum of their cases."""
+    """Return the most severe conclusion (for example, across servers), or None if there are none. If all are ok, their
+    case counts are summed."""
     conclusions = [conclusion for conclusion in candidates if conclusion]
     gravest = min(conclusions, key=lambda conclusion: _WORST_FIRST.index(conclusion.result), default=None)
     if gravest is None or gravest.result != "ok":
@@ -132,7 +131,7 @@ def name_list(items: Iterable[str]) -> str:
 
 
 def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[str]:
-    """Return the last lines that a container printed until a time, each with its name in front."""
+    """Return a container's last log lines before `until`, each prefixed with its name."""
     return [f"{name} | {line}" for line in facts.last_output(name, until, count)]
 
 

@@ -1,11 +1,11 @@
 """Rules about what a group's programs print: the publications that a bot receives (P17), and every message (P34).
 
 They read the containers' logs, as `docker compose up` shows them. `printed_messages` searches these, and returns
-`Printout`s: the messages that are in a log, and those that are missing. The check's own messages are found by their
+`Printout`s: the messages that are in a log, and those that are missing. The checker's own messages are found by their
 marks.
 
-`rule.py` explains the results, and the helpers that "conclude if" or return None. The rules in `needs` are P3 (enough
-bots run), P4 (the servers answer), and P13, P14 and P16 (publications reach the bots).
+See `rule.py` for the results and helper conventions. `needs` refers to P3 (enough bots run), P4 (the servers answer),
+and P13, P14 and P16 (publications reach the bots).
 """
 
 from __future__ import annotations
@@ -33,15 +33,14 @@ from coreto.tools.check.system.traffic import MARK, marks_in
 MISSING_SHARE = 0.25
 """A bot may leave less than this share of publications unprinted. For other messages the limit is twice as high."""
 NEAR_LINES = 6
-"""A publication that is printed on several lines has its fields within so many lines of its text."""
+"""When a publication spans several lines, its fields must be within this many lines of its text."""
 
 _TIME = re.compile(r"\d{1,2}[:h]\d\d[:m]\d\d|(?<![\d:+-])\d{1,2}:\d\d|\d{9,}|\d\.\d+[eE]\+?\d+")
 """A time as programs print it: `12:30:05`, `12h30m05`, `12:30`, a Unix time, or `1.7e9`."""
 
 
 def displays(facts: Facts) -> Conclusion:
-    """Judge that each bot prints the publications that it receives, with channel and times of sending and of
-    receipt."""
+    """Check that each bot prints the publications it receives, with the channel and the send and receive times."""
     conclusions = (_judge_publications(facts, printed_messages.printed_publications(facts, bot)) for bot in facts.bots)
     return worst(conclusions) or ok_if_enough([], needs="P3")
 
@@ -69,7 +68,7 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
 
 
 def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
-    """Judge messages that are missing from a log: wrong, unless the check itself has left out lines of it."""
+    """Evaluate messages that are missing from a log: wrong, unless the checker itself has left out lines of it."""
     lines = lines_around(facts, printout.name, printout.missing[0].time)
     if not printed_messages.has_complete_log(facts, printout.name):
         return question(sentence + " " + _("But it printed so much that lines were left out."), printout.missing[0])
@@ -83,15 +82,15 @@ def _prints_for_others(facts: Facts, name: str) -> bool:
     """Whether a bot printed a text that only others sent. Then it may only be slow."""
     own_texts = {call.text for call in facts.bots[name]}
     output = "\n".join(entry.text for entry in facts.log(name))
-    # A short text, such as `oi`, is in the output by chance.
+    # A short string such as `oi` could appear in the output by chance.
     return any(
         len(text) > 5 and text in output for text in {call.text for call in facts.calls_for("publish")} - own_texts
     )
 
 
 def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Conclude if no printed publication has its channel and two times, of sending and of receipt. They are looked for
-    in the line with its mark, or near that line if a publication takes several."""
+    """Detect that no printed publication includes its channel, send time and receive time. Search the line with its
+    mark, or nearby lines if a publication spans several."""
     lines = [entry.text for entry in facts.log(printout.name)]
     sent_marks = {call.mark for call in facts.calls_for("publish")}
     marks_by_line = [sent_marks.intersection(MARK.findall(line)) for line in lines]
@@ -129,7 +128,7 @@ def _prints_on_one_line(lines: list[str], marks_by_line: list[set[str]]) -> bool
 
 
 def prints_messages(facts: Facts) -> Conclusion:
-    """Judge that clients and servers print the content of the messages that they exchange."""
+    """Check that clients and servers print the content of the messages that they exchange."""
     printouts = list(printed_messages.printed_exchanges(facts))
     if failure := worst(_judge_exchange(facts, printout) for printout in printouts):
         return failure
@@ -157,8 +156,8 @@ def _is_mostly_missing(printout: Printout) -> bool:
 
 
 def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Conclude if a program mostly prints messages without their logical clock. That only differs: groups disagree on
-    whether a clock is content, and on whether the demand covers more than the chat."""
+    """Detect a program that usually prints messages without their Lamport timestamp. This is only "differs": groups
+    disagree on whether a clock counts as content, and whether the requirement goes beyond chat messages."""
     name, in_log, missing, _waiting = printout
     if not _is_mostly_missing(printout):
         return None
@@ -175,7 +174,7 @@ def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
 
 
 def _judge_exchange(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Conclude if a program's log lacks all or most of these messages."""
+    """Detect when a program's log lacks all or most of these messages."""
     name, in_log, missing, _waiting = printout
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None

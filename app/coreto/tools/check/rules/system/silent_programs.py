@@ -34,8 +34,8 @@ def _likely_role(facts: Facts, name: str) -> str:
 
 
 def _should_have_worked(facts: Facts, name: str) -> bool:
-    """Whether a container's silence suggests a failure. That of a database, of a standby server, or of a client that
-    waits for a person does not."""
+    """Whether a container's silence suggests a failure. Silence is normal for a database, a standby server or an
+    interactive client."""
     failures = {finding.code for finding in facts.summary.findings if finding.names[:1] == (name,)}
     if name in facts.interactive_containers:
         failures.discard("unresolved")  # its launcher may only have looked for updates on the internet

@@ -1,11 +1,10 @@
 """Rule P27: a group's servers synchronise their physical clocks with the coordinator.
 
-Each *follower*, a server that is not the coordinator, must ask for the time once every `sync_messages` client messages.
-That is judged in `facts.synchronised_span`, the time without faults in which the most servers did so. To see whether
-the answer is used, the check changes the coordinator's replies on the wire to a later time (see `time_shift`).
+Each *follower* (any server but the coordinator) must request the time once every `sync_messages` client messages. This
+is evaluated over `facts.synchronised_span`, the fault-free period in which the most servers did so. To see whether they
+use the answer, the checker rewrites the coordinator's replies in flight with a later time (see `time_shift`).
 
-`rule.py` explains the results, and the helpers that "conclude if" or return None. In `needs`, P4 is that the servers
-answer requests.
+See `rule.py` for the results and helper conventions. `needs` refers to P4 (the servers answer).
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ from coreto.tools.check.system.time_shift import reactions
 
 
 def asks_for_time(facts: Facts) -> Conclusion:
-    """Judge that each follower asks the coordinator for the time at the demanded interval, gets it, and uses it."""
+    """Check that each follower asks the coordinator for the time at the required interval, gets it, and uses it."""
     if len(facts.servers) < 2:
         return too_few_servers()
     since, until = facts.synchronised_span
@@ -48,7 +47,7 @@ def asks_for_time(facts: Facts) -> Conclusion:
 
 
 def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Conclude if no request for the time got a successful reply that may contain a time."""
+    """Detect when no time request got a successful reply that may contain a time."""
     replies = facts.replies_to(requests)
     successes = [reply for reply in replies if not facts.meaning.is_refusal(reply.wire)]
     if any(not reply.is_transparent or any(map(reply.may_be_time, reply.leaves)) for reply in successes):
@@ -60,8 +59,8 @@ def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
 
 
 def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Ask a question if every reply may be a refusal in unknown words: it has an unusual status, and at most one time,
-    which may be just its timestamp."""
+    """Return a question if every reply may be a refusal in unknown words: it has an unusual status, and at most one
+    time, which may be just its timestamp."""
     replies = facts.replies_to(requests)
     if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
         return question(_("It is not certain that this reply has the coordinator's time."), requests[-1], replies[-1])
@@ -69,7 +68,7 @@ def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion
 
 
 def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Conclude if a request for the time went through the broker, and reached another server than the coordinator."""
+    """Detect a time request that the broker routed to a server other than the coordinator."""
     coordinator = facts.coordinator(facts.synchronised_span[1])
     for request in requests:
         if request.sender != request.author and request.receiver != coordinator:
@@ -84,9 +83,9 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
 
 
 def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
-    """Conclude if a follower never asks for the time, asks too rarely, or stops asking.
+    """Detect when a follower never asks for the time, asks too rarely, or stops asking.
 
-    A server that stops may have become the coordinator itself. So that is wrong only if it had kept to the demanded
+    A server that stops may have become the coordinator itself. So that is wrong only if it had kept to the required
     interval before, or if no election followed its last request.
     """
     demanded_interval = facts.edition.numbers.sync_messages or 1
@@ -124,7 +123,7 @@ def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
 
 
 def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
-    """Conclude if a server did three intervals' work without asking for the time; wrong only if `is_certain`."""
+    """Detect when a server did three intervals' work without asking for the time; wrong only if `is_certain`."""
     served_calls = facts.answered_calls(server, since, facts.synchronised_span[1])
     count = sum(served_call.call.purpose in ("publish", "list") for served_call in served_calls)
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
@@ -142,7 +141,7 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
 
 
 def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
-    """Judge whether the followers' timestamps moved when the check put the coordinator's time forward.
+    """Check whether the followers' timestamps moved when the checker put the coordinator's time forward.
 
     A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question.
     """
@@ -165,7 +164,7 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
 
 
 def _never_asks(facts: Facts) -> Conclusion:
-    """Judge a system in which no server asked for the time in the synchronised span."""
+    """Evaluate a system in which no server asked for the time in the synchronised span."""
     if facts.time_requests:
         return question(
             _("The servers asked for the time only after the check had killed one."), facts.time_requests[0]
@@ -173,7 +172,7 @@ def _never_asks(facts: Facts) -> Conclusion:
     if published := [message for message in facts.peer_messages if facts.purpose(message) == "time"]:
         return differs(_("The servers send messages about the time as publications."), *published[:2])
     counts = sorted(len(facts.answered_calls(server, until=facts.first_fault_time)) for server in facts.servers)
-    # The busiest server may be the coordinator, so the second busiest must have had the occasion to ask.
+    # The busiest server may be the coordinator, so the second busiest must have had a chance to ask.
     if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
         return question(_("No request for the time was recognised."), needs="P4")
     unread = _recurring_unread(facts)
@@ -197,10 +196,10 @@ def _never_asks(facts: Facts) -> Conclusion:
 
 
 def _recurring_unread(facts: Facts) -> list[Message]:
-    """Return the messages between servers that were not understood, if they could be the requests for the time.
+    """Return the unrecognised messages between servers if they could be time requests.
 
-    They count only between the start and the first fault, and only if there are more of them than servers. A message
-    that is sent only when a server starts or dies is no request that recurs every few client messages.
+    They count only between startup and the first fault, and only if they outnumber the servers. A message sent only
+    when a server starts or dies cannot be a periodic request.
     """
     since = facts.start_time + QUIET_SECONDS / 3
     unread = [message for message in facts.unrecognised_peer_messages if since < message.time < facts.first_fault_time]
