@@ -1,8 +1,8 @@
-"""Finds the pairs of captured messages of which the first certainly happened before the second.
+"""Finds pairs of captured messages where the first definitely happened before the second.
 
-The rules about Lamport clocks compare the clock values of such pairs. The order on the wire alone proves nothing: a
-message may arrive and not yet be read, and two threads may overtake each other. So a pair needs a reason, such as "a
-reply follows its request" or "a REQ socket waits for the reply before it sends again".
+The Lamport clock rules compare the timestamps in these pairs. Wire order alone proves nothing: a delivered message may
+still be unread, and threads may race. Each pair therefore needs a causal reason, such as "a reply follows its request"
+or "a REQ socket waits for the reply before sending again".
 
 A message's `number` is its position in the capture, so comparing two numbers tells which was on the wire first. Its
 `sender` differs from its `author` if a broker or a proxy has passed it on. A *post* is the publication of a chat
@@ -38,8 +38,8 @@ class MessagePair(NamedTuple):
 
 
 def is_clock_guessed(facts: Facts) -> bool:
-    """Whether it is uncertain which field is the logical clock. A number that replies merely repeat may be a request's
-    sequence number, unless its key says otherwise."""
+    """Whether it is uncertain which field is the logical clock. A number that replies merely echo may be a request's
+    sequence number, unless its key suggests otherwise."""
     clocks = (facts.meaning.clock(message.wire) for message in facts.clocked_messages)
     is_named = any(leaf and says("logical clock", leaf.key) for leaf in clocks)
     return not is_named and bool(
@@ -48,19 +48,19 @@ def is_clock_guessed(facts: Facts) -> bool:
 
 
 def _may_number_requests(facts: Facts) -> bool:
-    """Whether most replies repeat what was taken for the request's clock, and have another number as their clock."""
+    """Whether most replies echo the request's presumed clock and carry their own clock in another field."""
     pairs = [(facts.clock_of(call.request), call.reply) for call in facts.calls if call.reply]
     repeats = sum(
         clock != facts.clock_of(reply) and clock in [leaf.value for leaf in reply.content.counters]
         for clock, reply in pairs
     )
-    # The request `{1: 7}` with the reply `{1: 7, 2: 31}`: 7 may be the number of the request, and no clock.
+    # Given the request `{1: 7}` and the reply `{1: 7, 2: 31}`, 7 may be a request number rather than a clock.
     return 2 * repeats > len(pairs)
 
 
 def messages_with_unclear_clock(facts: Facts) -> list[Message]:
-    """Return the messages that may have a clock, but in which none was recognised. Return none at all if they are rare:
-    for some program and pattern of message, they must be more than 2, and more than a tenth."""
+    """Return the messages that may contain an unrecognised clock. Return nothing if they are rare: for at least one
+    program and message pattern, there must be more than 2, making up more than a tenth."""
     messages = [message for message in facts.clocked_messages if message.is_transparent]
     unclear_messages = [
         message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)
@@ -98,7 +98,7 @@ def may_have_clock(facts: Facts, message: Message) -> bool:
         if not (leaf.is_listed or says("other number", leaf.key) or leaf in message.content.times)
     ]
     numbers = [leaf for leaf in candidate_leaves if is_counter(leaf.value) or str(leaf.value).isdigit()]
-    # If the kind of message is itself written as a number, that one is no clock.
+    # A number that encodes the message kind is not a clock.
     has_numeric_kind = any(str(leaf.value) == kind for leaf in numbers)
     if len(numbers) > (1 if has_numeric_kind else 0):
         return True
@@ -131,7 +131,7 @@ def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]
     for earlier_call, next_call in pairwise(facts.bots[bot]):
         if (request_clock := facts.clock_of(earlier_call.request)) is None or facts.clock_of(next_call.request) is None:
             continue
-        # The check's requests are `CLOCK_LEAD` ahead. A bot is unlikely to gain half of that by its own counting.
+        # The checker's requests are `CLOCK_LEAD` ahead. A bot is unlikely to gain half of that by its own counting.
         far_ahead = max(request_clock, facts.clock_of(earlier_call.reply) or 0) + CLOCK_LEAD / 2
         first = bisect(deliveries, earlier_call.request.number, key=lambda message: message.number)
         last = bisect(deliveries, next_call.request.number, key=lambda message: message.number)
@@ -146,10 +146,10 @@ def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]
 
 
 def echoed_clock(facts: Facts) -> MessagePair | None:
-    """Return a request and its reply, if a program answers every request with the clock value that it got.
+    """Return an example request and reply if a program echoes every request's Lamport timestamp.
 
-    A counter of its own could match by chance only while the values go up in steps of 1, so they must also jump. The
-    reference is exempt unless the edition demands a clock of it (see `Facts.clocked_messages`).
+    An independent counter could match by chance while the values rise in steps of 1, so they must also jump. The
+    reference is exempt unless the edition requires it to keep a clock (see `Facts.clocked_messages`).
     """
     pairs_by_sender: dict[str, list[MessagePair]] = defaultdict(list)
     exempt_sender = "" if facts.has_fixed_names else facts.reference
@@ -165,10 +165,10 @@ def echoed_clock(facts: Facts) -> MessagePair | None:
 
 
 def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each two messages in a row on one connection: two replies, or two requests of a bot.
+    """Yield consecutive message pairs on one connection: two replies, or two requests from a bot.
 
-    A REQ or REP socket must receive in between, so its program made them in this order; other sockets are assumed to be
-    used in the same way. A request that is only sent again is left out.
+    A REQ or REP socket must receive in between, so the program created them in this order; other sockets are assumed to
+    be used the same way. Retries are excluded.
     """
     connections: dict[tuple[int, str], list[Message]] = defaultdict(list)
     for message in facts.clocked_messages:
@@ -181,8 +181,8 @@ def consecutive_on_connection(facts: Facts) -> Iterator[MessagePair]:
 
 
 def clock_setbacks(facts: Facts) -> list[MessagePair]:
-    """Return each two replies in a row from a REP socket between which the clock fell far. A reply that occurs twice is
-    left out: a server may answer a repeated request from a cache, with the old value."""
+    """Return pairs of consecutive REP replies where the clock dropped sharply. Duplicate replies are excluded: a server
+    may answer a retry from a cache, with the old value."""
     send_counts = Counter((message.sender, message.body) for message in facts.clocked_messages)
     return [
         pair
@@ -195,8 +195,8 @@ def clock_setbacks(facts: Facts) -> list[MessagePair]:
 
 
 def paired_with_highest(facts: Facts, messages: list[Message]) -> list[MessagePair]:
-    """Pair each message with the one that had its author's highest value until then. A restart begins a new count, and
-    a message that goes to several servers, or is sent again, counts once."""
+    """Pair each message with its author's highest-stamped earlier message. A restart resets the maximum, and a message
+    that is resent or goes to several servers counts once."""
     starts = {name: facts.starts_of(name) for name in {message.sender for message in messages}}
     highest_by_incarnation: dict[tuple[str, int], Message] = {}
     seen_bodies: set[tuple[str, bytes]] = set()
@@ -214,8 +214,8 @@ def paired_with_highest(facts: Facts, messages: list[Message]) -> list[MessagePa
 
 
 def consecutive_replies(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
-    Many programs open a connection for each request."""
+    """Yield pairs of consecutive replies on different connections, where the second was requested after the first was
+    sent. Many programs reconnect for each request."""
     last_replies: dict[tuple[str, int], Message] = {}
     for message in facts.clocked_messages:
         if message.sender == message.author and (request := message.wire.request) is not None:
@@ -230,7 +230,7 @@ def consecutive_replies(facts: Facts) -> Iterator[MessagePair]:
 
 
 def requests_with_posts(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each of the check's requests to publish, and the publication that the same server made of it."""
+    """Yield each of the checker's publish requests with the resulting publication from the same server."""
     for server in facts.servers:
         for served_call in facts.answered_calls(server):
             call = served_call.call
@@ -242,7 +242,7 @@ def requests_with_posts(facts: Facts) -> Iterator[MessagePair]:
 
 
 def consecutive_posts(facts: Facts) -> Iterator[MessagePair]:
-    """Yield each two publications of a server, if the second was asked for after the first had left."""
+    """Yield pairs of a server's publications where the second was requested after the first was sent."""
     for (_first_request, first_post), (second_request, second_post) in pairwise(requests_with_posts(facts)):
         if first_post.wire.connection == second_post.wire.connection and first_post.number < second_request.number:
             yield MessagePair(first_post, second_post)
@@ -251,8 +251,8 @@ def consecutive_posts(facts: Facts) -> Iterator[MessagePair]:
 def posts_with_replies(facts: Facts) -> Iterator[MessagePair]:
     """Yield pairs of a publication and the reply that a server sent for the same request.
 
-    If several publications have the request's text, one with the reply's clock value is preferred. A publication that
-    is no post counts only if its clock is a top-level field: a deeper one may belong to data that is being replicated.
+    If several publications contain the request's text, prefer one with the reply's Lamport timestamp. Publications
+    other than posts count only if their clock is a top-level field: a nested one may belong to replicated data.
     """
     posts = set(facts.posts)
     carriers: dict[tuple[str, str], list[Message]] = defaultdict(list)

@@ -1,6 +1,6 @@
-"""Runs the check of a group's system on the user's Docker or Podman, and returns its record.
+"""Runs a system check on the user's Docker or Podman and returns its record.
 
-`tools.compose` builds and runs the containers, and `steps` decides what is done to them. This module joins the two.
+This module connects `tools.compose`, which builds and runs the containers, to `steps`, which drives them.
 """
 
 from __future__ import annotations
@@ -38,12 +38,12 @@ START_SECONDS = 300.0
 RUN_SECONDS = 900.0
 """The time limits for building a project, for starting it, and for the whole run."""
 PATHS_MAX = 12
-"""Maximum files that are read one by one from a container; if it has written more, their folders are read."""
+"""Maximum files to read individually from a container; beyond that, whole folders are read."""
 PROTOS_MAX = 50
 PROTO_BYTES_MAX = 1 << 20
 DRAINED_MESSAGES_MAX = 10_000
-"""Maximum publications that the check's subscriber discards after each pause. It subscribes only so that the
-publications are sent, and thus captured; it has no use for them itself."""
+"""Maximum publications that the checker's subscriber discards after each pause. It subscribes only so that they are
+sent and can be captured."""
 CONNECT_SECONDS = 3.0
 """Extra time for the first reply on a new connection."""
 
@@ -70,10 +70,10 @@ def record_system(
     stop: threading.Event,
     teacher_corrections: Corrections = NO_CORRECTIONS,
 ) -> Record:
-    """Build and start a project, use it, and inject faults. If that fails, the record has the reason in `error_text`.
+    """Build and start a project, exercise it, and inject faults. On failure, the record's `error_text` says why.
 
-    Raise `StoppedError` once `stop` is set. The steps choose their requests by the reading, so they need the teacher's
-    corrections already during the run.
+    Raise `StoppedError` once `stop` is set. The teacher's corrections are needed up front because the steps use the
+    reading to choose their requests.
     """
     record = Record(edition=setup.edition, teacher_corrections=teacher_corrections)
     limits = ProjectLimits(
@@ -98,7 +98,7 @@ def record_system(
         ) as run:
             record.members = [_project_container(container) for container in run.containers.values()]
             record.protos = _proto_files(run.folder)
-            # A `check.toml` beside the chosen compose file counts before the one at the top of the project.
+            # A `check.toml` next to the chosen compose file takes precedence over the one in the project root.
             corrections_file = file_in((run.folder / setup.file).parent, CORRECTIONS_FILE)
             has_own_corrections = setup.file and corrections_file.is_file()
             record.corrections = read_corrections(corrections_file if has_own_corrections else run.folder)
@@ -112,7 +112,7 @@ def record_system(
             run.finish()
             is_finished = True
     except ExplainedError as error:
-        if is_finished:  # only the cleaning up failed, and the next run will do it
+        if is_finished:  # only the cleanup failed, and the next run will finish it
             report_progress(str(error))
         else:
             record.error_text = str(error)
@@ -136,7 +136,7 @@ def _build_reporter(report_progress: Callable[[str], None], stop: threading.Even
 
 
 def _project_container(container: Container) -> ProjectContainer:
-    """Describe a container for the record. An unnamed volume gets a name that no other container has."""
+    """Describe a container for the record. Anonymous volumes get a name unique to the container."""
     mounts = {
         mount.target: f"{mount.kind}:{mount.source or container.name + mount.target}".removesuffix("/")
         for mount in container.mounts
@@ -243,7 +243,7 @@ class _EngineSystem:
         return contents, is_whole
 
     def _connect(self, socket_type: int, host: str, port: int) -> zmq.Socket[bytes]:
-        """Connect to a container. `forward` returns an address on this computer that leads to its port."""
+        """Connect to a container. `forward` returns a local address that forwards to its port."""
         if (host, port) not in self._addresses:
             self._addresses[host, port] = self._run.forward(host, port)
         socket = self._context.socket(socket_type)

@@ -1,12 +1,12 @@
-"""All that the rules may ask about one run of a group's system. Each table is computed once, when first needed.
+"""Everything the rules can query about one run of a group's system. Tables are computed lazily and cached.
 
-`Facts` is the last of three classes that build on each other. `Timeline` has the containers and the check's actions,
-and `ClientFacts` the clients. `Facts` adds the servers: ranks, lists, heartbeats, requests for the time, and
-announcements. `self.meaning` is what the tap has inferred about each message.
+`Facts` is the last of three classes that build on each other. `Timeline` has the containers and the checker's actions,
+and `ClientFacts` the clients. `Facts` adds the servers: ranks, lists, heartbeats, time requests, and announcements.
+`self.meaning` is what the tap has inferred about each message.
 
-Who coordinates is not known in advance, and shows in two ways. A *claim* is a message that names a coordinator; an
-*announcement* is a claim that is published on the topic of elections. And servers ask the coordinator for the time, so
-the *hub*, the server that takes part in every such exchange, is probably the coordinator.
+The coordinator isn't known in advance, so it is inferred in two ways. A *claim* is a message that names a coordinator;
+an *announcement* is a claim published on the election topic. Servers also ask the coordinator for the time, so the
+*hub*, the server involved in every such exchange, is probably the coordinator.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ READ_SECONDS = 0.5
 
 
 class CoordinatorClaim(NamedTuple):
-    """A message that says which server coordinates."""
+    """A message that names the coordinator."""
 
     message: Message
     server: str
@@ -58,8 +58,8 @@ def hubs_of(exchanges: Sequence[Message]) -> set[str]:
 
 
 def chains_in(exchanges: Sequence[Message]) -> list[TimeRequestChain]:
-    """Return the chains among requests for the time: C asks B, and B asks A. Two servers that ask each other are left
-    out, because a coordinator that reads the others' clocks also asks those who ask it."""
+    """Return the chains among time requests: C asks B, and B asks A. Two servers that ask each other are left out,
+    because a coordinator that reads the others' clocks also asks those who ask it."""
     last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
     one_way = [
         message
@@ -72,7 +72,7 @@ def chains_in(exchanges: Sequence[Message]) -> list[TimeRequestChain]:
 
 
 class Facts(ClientFacts):
-    """A recording, with the coordination of its servers."""
+    """Extends `ClientFacts` with facts about server coordination."""
 
     # The reference.
 
@@ -83,7 +83,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def requests_to_reference(self) -> dict[str, list[Message]]:
-        """The messages of each server to the reference."""
+        """Each server's messages to the reference."""
         messages_by_server: dict[str, list[Message]] = {server: [] for server in self.servers}
         references = self.hosts_with_role("reference")
         for message in self.direct_messages:
@@ -111,7 +111,7 @@ class Facts(ClientFacts):
         """The requests that the reference answers with its list of servers, each with its reply.
 
         A reply is a list if it names several servers, or names one and contains a list or answers a request for one.
-        All requests with the same shape then count too, also those that got an empty list.
+        All requests with the same shape then count too, including those that got an empty list.
         """
         pairs = [
             (message, self.replies[message.number])
@@ -149,8 +149,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def ranks(self) -> dict[str, int]:
-        """The first rank of each server that got one. It is looked for in the replies to the server's first five
-        requests, beginning with those that were recognised as requests for a rank."""
+        """The first rank assigned to each server. Searches the replies to its first five requests, starting with
+        recognised rank requests."""
         rank_by_server = {}
         for server, requests in self.requests_to_reference.items():
             likely_rank_requests = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
@@ -160,8 +160,8 @@ class Facts(ClientFacts):
         return {} if self._is_server_count(rank_by_server) else rank_by_server
 
     def _is_server_count(self, ranks: dict[str, int]) -> bool:
-        """Whether what was taken for the ranks is really the number of servers so far. Both give 1, 2, 3 at the start.
-        But a count is the same for all when they register again, and has no key such as `rank`."""
+        """Whether the presumed ranks are really a running count of servers. Both start 1, 2, 3, but a count is the same
+        forevery server on re-registration, and has no key such as `rank`."""
         first_replies = self.replies_to(requests[0] for requests in self.requests_to_reference.values() if requests)
         if len(ranks) < 2 or any(says("rank", leaf.key) for reply in first_replies for leaf in reply.leaves):
             return False
@@ -177,8 +177,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def server_messages(self) -> list[Message]:
-        """What servers sent to other servers, or published, except replies and what is published on a channel. Of a
-        request that went through the broker, this has the hop that reached the other server."""
+        """The messages that servers published or sent to each other, excluding replies and channel posts. A brokered
+        request is represented by the hop that reached the other server."""
         servers = set(self.servers)
         channels = {call.channel for call in self.calls}
         direct_messages = [
@@ -195,7 +195,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def peer_messages(self) -> list[Message]:
-        """The servers' messages that carry no data of clients."""
+        """The server messages that carry no client data."""
         return [
             message
             for message in self.server_messages
@@ -203,13 +203,13 @@ class Facts(ClientFacts):
         ]
 
     def has_mark(self, message: Message) -> bool:
-        """Whether a message carries data of the check's own requests. Every mark begins with `qz`; the search for that
-        only saves time."""
+        """Whether a message carries data from the checker's requests. Testing for the `qz` prefix is just a fast
+        path."""
         return any(b"qz" in frame for frame in message.wire.frames) and bool(marks_in(message))
 
     @cached_property
     def peer_requests(self) -> list[Message]:
-        """The requests by which servers coordinate."""
+        """The servers' coordination requests."""
         return [
             message
             for message in self.peer_messages
@@ -218,8 +218,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def time_requests(self) -> list[Message]:
-        """The requests for the time between servers, answered or not. A follower may ask the coordinator, or the
-        coordinator its followers, as in the Berkeley algorithm; so the direction alone does not show who is who."""
+        """The time requests between servers, answered or not. A follower may ask the coordinator, or the coordinator
+        its followers, as in the Berkeley algorithm; so the direction alone does not show who is who."""
         return [
             message
             for message in self.peer_messages
@@ -232,7 +232,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def unrecognised_peer_messages(self) -> list[Message]:
-        """What servers sent each other that was not understood. It may carry whatever seems to be missing."""
+        """Unrecognised messages between servers. They may contain whatever a rule failed to find."""
         return [
             message
             for message in self.peer_messages
@@ -241,8 +241,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def specified_messages(self) -> list[Message]:
-        """The messages whose form the assignment clearly fixes: those between clients and servers, those with the
-        reference, and those by which servers coordinate. `message_scope` sorts the others."""
+        """The messages whose format the assignment clearly specifies: client-server traffic, traffic with the
+        reference, and server coordination. `message_scope` classifies the rest."""
         bot_requests = [call.request for calls in self.bots.values() for call in calls]
         server_requests = [*self.peer_requests, *self.reference_requests]
         replies = [
@@ -264,8 +264,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def clocked_messages(self) -> list[Message]:
-        """The messages that must have a logical clock. The reference's replies must have one only in an edition that
-        fixes the names of fields, as that of 2025 does."""
+        """The messages that must carry a logical clock. The reference's replies are included only in an edition with
+        fixed field names, such as 2025."""
         exempt_senders = [] if self.has_fixed_names else self.hosts_with_role("reference")
         return [
             message
@@ -275,8 +275,8 @@ class Facts(ClientFacts):
 
     @cached_property
     def tap_misread_the_clock(self) -> bool:
-        """Whether the tap, while it read the traffic, took another field for the logical clock than the analysis of the
-        whole record does. Its findings about clocks are then not to be trusted."""
+        """Whether the live tap and the analysis of the full record disagree on the logical clock's field. If so, the
+        tap's clock findings are unreliable."""
         return any(self.meaning.revises_clock(message.wire) for message in self.clocked_messages)
 
     # The coordinator.
@@ -291,13 +291,13 @@ class Facts(ClientFacts):
 
     @cached_property
     def servers_topic_messages(self) -> list[Message]:
-        """The publications on the topic of elections, which the assignment calls `servers`, except replicated data."""
+        """The publications on the election topic, which the assignment calls `servers`, except replicated data."""
         return [message for message in self.peer_messages if self.meaning.lane(message.wire) == "topic"]
 
     @cached_property
     def announcements(self) -> list[CoordinatorClaim]:
-        """The announcements of a coordinator. If the announced name belongs to no known server, the sender is taken to
-        announce itself, as the assignment asks."""
+        """The announcements of a coordinator. If the announced name belongs to no known server, the sender is assumed
+        to announce itself, as the assignment asks."""
         topic_messages = [
             message
             for message in self.publications
@@ -312,7 +312,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def coordinator_claims(self) -> list[CoordinatorClaim]:
-        """The announcements, and what else servers and the reference say about the coordinator, except to clients."""
+        """The announcements, plus other claims by the servers or the reference, except those sent to clients."""
         requests = [*self.peer_messages, *self.reference_requests]
         messages = [*requests, *self.replies_to(requests)]
         claims_in_fields = [
@@ -324,11 +324,11 @@ class Facts(ClientFacts):
 
     @property
     def knows_a_coordinator(self) -> bool:
-        """Whether anything has shown that the servers know of a coordinator."""
+        """Whether there is any evidence that the servers know of a coordinator."""
         return bool(self.announcements or self.time_requests)
 
     def time_exchanges(self, since: float, until: float) -> list[Message]:
-        """Return the requests for the time that went straight to a server, and were answered."""
+        """Return the time requests that went straight to a server, and were answered."""
         direct_requests = (
             message
             for message in self.time_requests
@@ -342,13 +342,13 @@ class Facts(ClientFacts):
 
     @cached_property
     def synchronised_span(self) -> tuple[float, float]:
-        """The time without faults in which the most servers exchanged the time. Servers that start together may miss
-        each other's announcement, so it may be the time after a restart."""
+        """The fault-free period in which the most servers exchanged the time. It may follow a restart, because servers
+        that start together can miss each other's announcements."""
         return max(self.fault_free_spans, key=lambda span: len(participants(self.time_exchanges(*span))))
 
     def coordinator(self, at: float = NEVER) -> str:
-        """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
-        Which server the others ask for the time counts for more than what was announced."""
+        """Return the acting coordinator at time `at`, or an empty string if the traffic doesn't reveal it. Time
+        requests take precedence over announcements."""
         last_announcement = [claim for claim in self.announcements if claim.message.time < at][-1:]
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         since = max([last_restart_time, *(claim.message.time for claim in last_announcement)])
@@ -359,8 +359,8 @@ class Facts(ClientFacts):
             last_announcement or [claim for claim in self.coordinator_claims if claim.message.time < at][-3:]
         )
         named_servers = {claim.server for claim in recent_claims}
-        # In order: the one server that all ask; the one that is named, unless the exchanges contradict that; with two
-        # servers, the one that is asked.
+        # In order of preference: the one server that all others ask; the named one, unless the exchanges contradict it;
+        # with two servers, the one being asked.
         if len(hubs) == 1:
             return hubs.pop()
         if len(named_servers) == 1 and (named_servers <= hubs or not hubs):
@@ -371,9 +371,8 @@ class Facts(ClientFacts):
         return ""
 
     def is_coordinated(self, at: float = NEVER) -> bool:
-        """Whether the coordinator was at work: it has exchanged the time since the last restart, and since the last
-        claim of a rival. An announcement alone is not enough. It may have reached nobody, or its sender may have missed
-        a later one."""
+        """Whether the coordinator was active: it has exchanged the time since both the last restart and the last rival
+        claim. An announcement isn't enough: it may have reached nobody, or its sender may have missed a later one."""
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
         competing_claim_times = [
@@ -391,8 +390,8 @@ class Facts(ClientFacts):
         return self_announcements if len(self_announcements) > 1 else {}
 
     def killed_coordinator(self, outage: Outage) -> bool:
-        """Whether the check killed a server that the others took for the coordinator. If several servers claimed that
-        role, the killed one counts only if it was at work."""
+        """Whether the checker killed a server that the others considered the coordinator. If several claimed the role,
+        the killed one counts only if it was active."""
         was_contested = self.competing_claims(outage.since) or (
             self.competing_claims(NEVER) and not self.successor(outage)
         )
@@ -427,7 +426,7 @@ class Facts(ClientFacts):
 
     @cached_property
     def election_outage(self) -> Outage | None:
-        """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
+        """The outage used to evaluate the election, preferably one that hit an active coordinator."""
         coordinator_outages = [
             outage for outage in self.kill_outages if self.survivors_of(outage) and self.killed_coordinator(outage)
         ]
@@ -438,5 +437,4 @@ class Facts(ClientFacts):
         )
 
     def checker_requests(self) -> list[Message]:
-        """Return the check's own requests."""
         return [message for message in self.direct_messages if message.sender == VISITOR]

@@ -1,6 +1,6 @@
 """Searches the files of a group's server for what the check and the clients have sent, whatever the files' format.
 
-A file that contains a request's mark has stored that request. No file is parsed: its bytes are searched, also after
+A file that contains a request's mark has stored that request. No file is parsed: its bytes are searched, even after
 undoing gzip, UTF-16, Base64 and hexadecimal digits. A *scan* is one such search of a server's files.
 """
 
@@ -25,7 +25,7 @@ TOOLCHAIN_FILES = re.compile(
     r"/(node_modules|__pycache__|\.git|\.npm|\.cache|\.m2|\.gradle|\.dotnet|hsperfdata_\w+|site-packages|go-build\w*)(/|$)"
     r"|^/(proc|sys|dev|run|etc|usr/lib|usr/local/lib)/|\.(pyc|class|jar|so|dll|node)$"
 )
-"""Matches the paths that hold no data of the program: those of the system, of interpreters and of package managers."""
+"""Matches system, interpreter and package manager paths, which hold no application data."""
 
 _GZIP_MAGIC = b"\x1f\x8b"
 _COMPRESSED_MAGICS = (
@@ -38,7 +38,7 @@ _COMPRESSED_MAGICS = (
     b"PAR1",  # Parquet
     b"Obj\x01",  # Avro
 )
-"""The first bytes of compressed files."""
+"""Magic numbers of compressed formats."""
 _MARK = re.compile(MARK.pattern.encode())
 _BASE_64 = re.compile(rb"[A-Za-z0-9+/]{12,}")
 _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
@@ -49,7 +49,7 @@ def scan_files(
 ) -> DiskScan:
     """Return which marks, and which of `search_texts`, are in each file. `is_whole`: no file was left out."""
     paths = [path for path in files if not TOOLCHAIN_FILES.search(path)]
-    # Each text as it is, and as JSON escapes it; `[1:-1]` drops the quotes.
+    # Each string both raw and JSON-escaped; `[1:-1]` drops the quotes.
     spellings_by_text = {
         text: {text.encode("utf-8", "replace").lower(), json.dumps(text)[1:-1].encode().lower()}
         for text in search_texts
@@ -72,7 +72,7 @@ def _scan_file(
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)
     is_opaque = raw.startswith(_COMPRESSED_MAGICS) or (is_dense and not _is_text(sample))
-    # A file's location names what is mounted, so that it is equal in all containers that share the file.
+    # A file's location is based on the mount source, so it is the same in every container that shares the file.
     mount_points = [point for point in member.mounts if f"{path}/".startswith(f"{point.rstrip('/')}/")]
     mount_point = max(mount_points, key=len, default=None)
     if mount_point is None:
@@ -101,7 +101,7 @@ def _is_torn(raw: bytes) -> bool:
 
 
 def _decodings(raw: bytes) -> list[bytes]:
-    """Return the bytes, and what they contain as UTF-16, gzip, Base64 or hexadecimal digits."""
+    """Return the raw bytes plus their UTF-16, gzip, Base64 and hex decodings."""
     if raw.startswith(_GZIP_MAGIC):
         raw = _gunzipped(raw)
     # With several marks in plain text, nothing needs decoding. A single one may be a coincidence within Base64.

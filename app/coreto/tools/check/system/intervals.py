@@ -1,8 +1,8 @@
-"""Measures the intervals between messages that a server repeats, in seconds and in requests of clients.
+"""Measures the intervals between a server's periodic messages, in seconds and in client requests.
 
-The assignment asks for a heartbeat, or a request for the time, once every so many client messages. Some groups use a
-timer instead. To tell the two apart, the check sends quickly for a while, and then is quiet while only the slow bots
-send. An interval from each of these two phases looks like this:
+The assignment requires a heartbeat or time request every N client messages, but some groups use a timer instead. To
+tell them apart, the checker sends rapidly for a while, then pauses while only the slow bots send. Here is one interval
+from each phase:
 
     counter:  10 requests in 1 s,  10 requests in 9 s
     timer:    50 requests in 5 s,   6 requests in 5 s
@@ -19,21 +19,21 @@ from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.system.facts import Facts
 
 REGULAR_SHARE = 0.6
-"""The share of the intervals that must have about the same number of requests, for that number to count as usual."""
+"""The fraction of intervals that must have about the same request count for that count to be typical."""
 TIMER_JITTER = 0.2
 TIMER_SHARE = 0.8
-"""A timer keeps its period to within `TIMER_JITTER` of it, in `TIMER_SHARE` of its intervals."""
+"""To count as a timer, `TIMER_SHARE` of the intervals must be within `TIMER_JITTER` of the period."""
 
 
 class Interval(NamedTuple):
-    """The time between two messages of a server, and the requests of clients that it answered meanwhile."""
+    """The time between two of a server's messages, and the client requests it answered in between."""
 
     seconds: float
     requests: int
     publications: int
-    """The requests to publish among them; some groups count only these. If nobody publishes, this equals `requests`."""
+    """The publish requests among them; some groups count only these. If nobody publishes, this equals `requests`."""
     is_quiet: bool
-    """Whether the check sent nothing meanwhile."""
+    """Whether the checker sent nothing meanwhile."""
 
 
 def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: tuple[float, float]) -> list[Interval]:
@@ -59,8 +59,8 @@ def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: t
 
 
 def regular_intervals(intervals: Sequence[Interval]) -> list[Interval]:
-    """Return the intervals with the usual number of requests, or none if there is no such number. One request more or
-    less is allowed, because a thread may send late."""
+    """Return the intervals with the typical request count, if there is one. A count may be off by one, because a thread
+    may send late."""
     counts = [interval.requests for interval in intervals if interval.requests]
     usual_intervals = [
         interval for interval in intervals if interval.requests and abs(interval.requests - median(counts)) <= 1
@@ -69,10 +69,10 @@ def regular_intervals(intervals: Sequence[Interval]) -> list[Interval]:
 
 
 def timer_seconds(intervals: Sequence[Interval]) -> float | None:
-    """Return the period of the server's timer, or None if the server does not go by a timer.
+    """Return the period of the server's timer, or None if it doesn't use one.
 
-    The intervals must keep their length while the number of requests in them changes by more than a factor of two. They
-    must also keep it while the check is quiet: at the check's steady pace, a counter has a period too.
+    The interval length must stay constant while the request count varies by more than a factor of two. It must also
+    hold while the checker is quiet: at the checker's steady pace, a counter looks periodic too.
     """
     period = median([interval.seconds for interval in intervals] or [0.0])
     steady_intervals = [interval for interval in intervals if abs(interval.seconds - period) < TIMER_JITTER * period]

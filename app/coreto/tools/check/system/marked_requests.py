@@ -1,9 +1,9 @@
-"""Makes the check's own requests from a recorded request of a bot, whatever the group's format is.
+"""Builds the checker's requests from a bot's recorded request, in whatever format the group uses.
 
-Only the values of fields are replaced, so whatever the group's decoder needs stays as it was. Everything by which a
-server could take the copy for a repetition changes: the text, random identifiers, timestamps and the logical clock.
+Only field values are replaced, so the group's decoder still accepts the result. Everything that could make the copy
+look like a duplicate is changed: the text, random identifiers, timestamps and the logical clock.
 
-The new text is a mark, such as `qz0042`. The check later finds it again in publications, logs and files.
+The new text is a mark, such as `qz0042`, which the checker later searches for in publications, logs and files.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def marked_text(number: int, model: str) -> str:
 
 
 def marked_name(number: int, model: str) -> str:
-    """Return a mark with the leading punctuation of the name `model`: a server may demand `#` in front of a channel."""
+    """Return a mark with the same leading punctuation as `model`: a server may require channels to start with `#`."""
     signs = _SIGNS.match(model)
     return (signs[0] if signs else "") + mark(number)
 
@@ -44,12 +44,12 @@ def marked_name(number: int, model: str) -> str:
 def repeated_request(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
     """Return the frames of a request as its sender might send it again at `now`.
 
-    Identifiers and timestamps are renewed here; `number` makes the identifiers unique. `changes` has further new
-    values, such as the text and the clock, by the paths of their fields. A field that the format cannot change stays.
+    Identifiers and timestamps are refreshed; `number` makes the identifiers unique. `changes` maps field paths to other
+    new values, such as the text and the clock. Fields that the format cannot replace are left alone.
     """
     fresh_values: dict[Path, object] = {}
     for path, value in request.content.fields.items():
-        # A session or a token must stay as the server knows it.
+        # Keep session ids and tokens, which the server must still recognise.
         if isinstance(value, str) and is_identifier(value) and not (path and says("session", path[-1])):
             fresh_values[path] = _fresh_identifier(value, number)
     for leaf in request.content.times:
@@ -87,8 +87,8 @@ def _fresh_identifier(old: str, number: int) -> str:
 
 
 def later_time(value: object, sent_at: float, seconds: float) -> object:
-    """Return the timestamp `value` plus `seconds`, written in the same way; None if that way is not known. `sent_at`,
-    the time of its message, shows the unit of a number, such as milliseconds."""
+    """Add `seconds` to the timestamp `value`, preserving its format; return None if the format is unknown. `sent_at`,
+    the message's send time, is used to infer a number's unit, such as milliseconds."""
     if isinstance(value, str) and (iso_match := _ISO.match(value)):
         with suppress(ValueError, OverflowError):
             moment = datetime.fromisoformat(iso_match[0]) + timedelta(seconds=seconds)

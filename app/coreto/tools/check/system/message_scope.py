@@ -1,7 +1,7 @@
-"""Sorts the recorded messages for the rules about every message: its format, its timestamp and its logical clock.
+"""Classifies recorded messages for the rules that apply to every message: format, timestamp and logical clock.
 
-A message counts once, as its author sent it, and not again when a broker or a proxy passes it on. The requests of the
-check itself (`VISITOR`) do not count; the replies to them do.
+Each message counts once, as its author sent it; hops forwarded by a broker or proxy are ignored. The checker's own
+requests (`VISITOR`) don't count, but the replies to them do.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from coreto.tools.compose.plan import VISITOR
 
 
 class MessageScope(NamedTuple):
-    """All messages of a group's programs, by what the assignment says about them."""
+    """A group's messages, classified by how the assignment applies to them."""
 
     demanded: list[Message]
-    """The assignment's demand clearly covers these, so one that breaks it is `wrong`."""
+    """The requirement clearly covers these, so a violation is `wrong`."""
     ambiguous: list[Message]
-    """The assignment can be read in two ways for these, so one that breaks the demand only `differs`. Examples are
-    replication, whose format is free, what a broker writes itself, and messages that the assignment does not name."""
+    """The assignment is ambiguous about these, so a violation is only `differs`. Examples: replication (whose format is
+    unspecified), a broker's own messages, and messages that the assignment doesn't mention."""
     signals: list[Message]
     """Single values that go to or come from a broker or a proxy, such as a worker's READY. They belong to the routing,
     and have no room for a field."""
@@ -31,7 +31,7 @@ def relays_of(facts: Facts) -> set[str]:
 
 
 def scope_of(facts: Facts, demanded: list[Message]) -> MessageScope:
-    """Sort all messages. The rule gives the `demanded` ones; each other message is a signal or ambiguous."""
+    """Classify all messages. The rule supplies the `demanded` ones; the rest are signals or ambiguous."""
     demanded_numbers = {message.number for message in demanded}
     relays = relays_of(facts)
     scope = MessageScope(demanded, ambiguous=[], signals=[])

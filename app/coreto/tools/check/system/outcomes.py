@@ -1,4 +1,4 @@
-"""Finds out which of a group's replies mean success, although the group chose its own words for that.
+"""Infers which of a group's replies mean success, whatever words the group uses.
 
 A reply's *status* is the word or code in it, such as `OK`, `feito` or `200`. A status means success if a request that
 got it took effect, for example if its message was published. Otherwise a known word such as `erro` decides. Any other
@@ -22,7 +22,7 @@ from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.system.traffic import MARK
 
 NO_STATUS = "-"
-"""The name of the status of a reply that has none."""
+"""The placeholder status for replies that have none."""
 _STATUS = re.compile(r"(?:[^\W\d]|[.-]){1,30}|\d{1,3}")
 """Matches a possible status: a word, or a code of up to 3 digits. A word with digits is a name or an identifier."""
 
@@ -32,7 +32,7 @@ class ReplyStatus(NamedTuple):
 
     name: str
     says_success: bool | None
-    """What the word itself says, or None if it is not a known word for success or for an error."""
+    """The word's literal meaning, or None if it isn't a known success or error word."""
     is_contradictory: bool = False
     """Whether the reply's text reports an error, although its status does not."""
 
@@ -72,8 +72,8 @@ def _declared_status(leaves: Sequence[Leaf], known_words: set[str]) -> ReplyStat
 
 
 def _unnamed_status(leaves: Sequence[Leaf]) -> ReplyStatus:
-    """Return the status of a reply that has no field such as `status`: a word for success if it has one, and else all
-    its words and true flags together."""
+    """Derive a status for a reply with no field such as `status`: its success word if it has one, otherwise all its
+    words and true flags combined."""
     status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
     if successes := [word for word in status_words if says("success", word)]:
         return ReplyStatus(successes[0], True)
@@ -102,7 +102,7 @@ def reply_rows(
         if reply.name in corrections:
             rows[reply.name] = ReplyRow(corrections[reply.name])
         elif reply.is_contradictory:
-            # Only a guess, so that no `wrong` rests on it; unless this is the only way that the system reports success.
+            # Mark it as a guess so that no `wrong` depends on it, unless it is the system's only success status.
             is_effective = reply.name in effective_statuses
             has_rival = effective_statuses != {reply.name} or any(other.says_success for other, _effect in counts)
             rows[reply.name] = ReplyRow("success" if is_effective else "refusal", is_guess=has_rival)
@@ -118,7 +118,7 @@ def reply_rows(
 def _row_by_contrast(
     reply: ReplyStatus, replies_by_purpose: list[set[ReplyStatus]], effective_statuses: set[str]
 ) -> ReplyRow:
-    """Judge a status that is unknown, and was never seen to take effect.
+    """Evaluate a status that is unknown, and was never seen to take effect.
 
     - If requests of the same purpose also get a status that means success, this one is guessed to be a refusal.
     - Otherwise it is taken for success. That is only a guess if these requests also get another unknown status, or if

@@ -1,10 +1,10 @@
-"""Finds out from the containers' logs which messages a group's program has printed, for the rules in `screens`.
+"""Searches container logs for the messages that each program printed, for the rules in `screens`.
 
-Programs print a message in any form, so the log is searched for something that no form changes: a mark, a name, or the
-number of the logical clock.
+Programs print messages in arbitrary formats, so search for something that survives formatting: a mark, a name or the
+Lamport timestamp.
 
-A message that is not in the log may still be in the program's output buffer. Buffered output comes out in order, so a
-later line proves that nothing earlier is waiting. What a program had in its buffer when the check killed it does not
+A message that isn't in the log may still be in the program's output buffer. Buffers are flushed in order, so a later
+line proves that nothing earlier is pending. Output that was still buffered when the checker killed a program doesn't
 count as missing.
 """
 
@@ -25,27 +25,27 @@ from coreto.tools.compose.logs import LEFT_OUT
 PRINT_SECONDS = 25.0
 """Maximum seconds until a message is printed. A bot may read its subscriptions only between two cycles."""
 LAG_SECONDS = 3.0
-"""A line about a message comes out within this time, unless it waits in a buffer."""
+"""A message's log line appears within this time unless it is buffered."""
 CASES_MAX = 200
-"""Maximum messages of one kind that are looked for in a log."""
+"""Maximum messages of one kind to search a log for."""
 ENTRY_LETTERS = 120
-"""A printed list takes at most so many letters for each of its names."""
+"""Maximum characters per name in a printed list."""
 
 _PLAIN = re.compile(r"[A-Za-z0-9 _-]+")
-"""Matches the characters that no way of printing a text changes. An accent or a quote may be escaped."""
+"""Matches characters that always print unchanged. Accents and quotes may be escaped."""
 _WHOLE_NUMBER = re.compile(r"(?<!\d)(?<!\d[.:])(\d+)(?:\.0)?(?!\d|[.:]\d)")
-"""Matches a whole number that is not a part of a time of day, or of a decimal fraction."""
+"""Matches an integer that is not a part of a time of day, or of a decimal fraction."""
 
 
 class Printout(NamedTuple):
-    """The messages of one kind that the program `name` should have printed, sorted by whether it has."""
+    """The messages of one kind that the program `name` should have printed, grouped by whether it did."""
 
     name: str
     in_log: list[Message]
     missing: list[Message]
-    """Those that are not in its log, although they would have come out by now."""
+    """Not in the log, and overdue."""
     waiting: list[Message]
-    """Those that are not in its log, and may still come out."""
+    """Not in the log, but may still appear."""
 
 
 def has_complete_log(facts: Facts, name: str) -> bool:
@@ -54,10 +54,10 @@ def has_complete_log(facts: Facts, name: str) -> bool:
 
 
 def printed_publications(facts: Facts, name: str) -> Printout:
-    """Sort the check's messages that reached the bot `name` by whether it has printed them.
+    """Sort the checker's messages that reached the bot `name` by whether it has printed them.
 
-    A bot need not print its own user's messages. The check's copy of a bot's request has that bot's user, so it
-    never counts as missing for that bot.
+    A bot need not print its own user's messages. The checker's copy of a bot's request has that bot's user, so it never
+    counts as missing for that bot.
     """
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
     deliveries = _deliveries_by_call(facts, name).items()
@@ -78,7 +78,7 @@ def printed_publications(facts: Facts, name: str) -> Printout:
 
 
 def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
-    """Return the publication that a bot received for each of the check's requests to publish."""
+    """Return the publication that a bot received for each of the checker's publish requests."""
     topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
     calls_by_mark = {call.mark: call for call in facts.calls_for("publish") if call.mark}
     deliveries = {}
@@ -124,8 +124,8 @@ def handled_by(facts: Facts, name: str) -> list[Message]:
 
 
 def printed_clock_values(facts: Facts) -> Iterator[Printout]:
-    """Yield a `Printout` for each kind of message that a bot or a server sent or received. A message counts as printed
-    if its clock value is in the log: every message has another value, and a number looks the same in any form."""
+    """Yield a `Printout` for each kind of message that a bot or server sent or received. A message counts as printed if
+    its Lamport timestamp is in the log: timestamps are distinct, and numbers survive any formatting."""
     for name in (*facts.bots, *facts.servers):
         if not has_complete_log(facts, name):
             continue
@@ -143,16 +143,16 @@ def printed_clock_values(facts: Facts) -> Iterator[Printout]:
                 continue
             _run_start, run_end = _run_span(facts, name, message.time)
             if bisect(times, message.time + LAG_SECONDS) < bisect(times, run_end):
-                printout.missing.append(message)  # a later line has come out, so this one waits in no buffer
+                printout.missing.append(message)  # a later line has appeared, so this one isn't buffered
         yield from printouts_by_kind.values()
 
 
 def _channel_lists(facts: Facts, name: str, served_calls: list[ServedCall]) -> dict[Message, frozenset[str]]:
-    """Return the replies with a list of channels, each with the names to look for in the log.
+    """Return the channel list replies, each with the names to search the log for.
 
-    A channel's name alone proves nothing, because other lines have it too. So lists with the check's marked channels
-    are preferred: those names hardly stand next to all others except in a printed list. But the check's channels may
-    make a list too long to be printed. So if a list without them was printed, only that one is returned.
+    A channel name alone proves nothing, because other lines contain it too. Prefer lists with the checker's marked
+    channels, whose names rarely appear next to all the others except in a printed list. However, those channels may
+    make a list too long to print, so if a list without them was printed, return only that one.
     """
     lists = {
         served_call.reply: _search_texts(facts.listed_names(served_call.call))
@@ -169,7 +169,7 @@ def _channel_lists(facts: Facts, name: str, served_calls: list[ServedCall]) -> d
 
 
 def _printout(facts: Facts, name: str, texts_by_message: dict[Message, frozenset[str]], *, together: bool) -> Printout:
-    """Sort messages by whether the log has the texts that show that they were printed."""
+    """Classify messages by whether their identifying strings appear in the log."""
     log = facts.log(name)
     messages = [message for message, texts in texts_by_message.items() if texts][:CASES_MAX]
     output = "\n".join(entry.text for entry in log).lower()
@@ -203,13 +203,13 @@ def _contains_all(output: str, texts: frozenset[str], *, together: bool) -> bool
 
 
 def _search_texts(texts: set[str]) -> frozenset[str]:
-    """Return what to look for in a log: of each text, the longest piece that no way of printing changes."""
+    """Return the longest substring of each text that always prints unchanged, for searching a log."""
     runs = [max(_PLAIN.findall(text), key=len, default="").strip().lower()[:30] for text in texts]
     return frozenset(run for run in runs if len(run) > 1)
 
 
 def _run_span(facts: Facts, name: str, time: float) -> tuple[float, float]:
-    """Return when a container last started before `time`, and when it next ended, or else the present."""
+    """Return the container's last start before `time` and its next exit (the current time if it hasn't exited)."""
     run_start = max(
         (outage.until for outage in facts.outages if outage.name == name and outage.until <= time), default=0.0
     )

@@ -1,7 +1,7 @@
-"""Builds the reading: the table of what Coreto takes each of a group's messages for, and how it knows.
+"""Builds the reading: a table of the inferred meaning of a group's messages, and the basis for each inference.
 
-Groups choose their own names and formats, so the meaning is inferred. The table is shown in the report, and a person
-can correct any row with a line in the table `[tap]` of `check.toml`. Examples of rows:
+Groups choose their own names and formats, so meanings must be inferred. The report shows the table, and any row can be
+corrected in the `[tap]` section of `check.toml`. Example rows:
 
     key                    meaning    basis
     kinds/client/entrar    login      shown      a kind of message from clients, and its purpose
@@ -28,9 +28,9 @@ from coreto.tools.check.system.facts import Facts
 from coreto.tools.compose.plan import VISITOR
 
 REPEATS_MIN = 3
-"""A message that a server sends this often to one receiver, without any fault, is periodic, and not part of a start."""
+"""A message sent this many times to one receiver with no fault active is periodic rather than part of startup."""
 START_SECONDS = 10.0
-"""A message that a server sends this soon after it or another server has started belongs to that start."""
+"""A message that a server sends this soon after any server starts is attributed to that startup."""
 SERVICES = {
     "login": "login",
     "users": "users",
@@ -44,7 +44,7 @@ SERVICES = {
     "time": "clock",
     "election": "election",
 }
-"""For each purpose, the name of its service in an edition that fixes these names, as that of 2025 does."""
+"""The service name for each purpose in an edition with fixed names, such as 2025."""
 CHOICES = {
     "client": ("login", "users", "list", "create", "publish", "direct", ""),
     "reference": ("rank", "servers", "heartbeat", "time", "election", "copy", ""),
@@ -53,17 +53,17 @@ CHOICES = {
     "post": ("copy", "election", "time", "heartbeat", ""),
 }
 """The purposes that a person may choose for a message, by where it goes: from a client, to the reference, between
-servers, to the topic of elections, or to another topic. An empty string is "something else"."""
+servers, to the election topic, or to another topic. An empty string is "something else"."""
 
 Basis = Literal["shown", "guessed", "unknown", "group", "teacher"]
 """Where a row's meaning comes from: the traffic has shown it, it is a guess, or the group or the teacher gave it."""
 
 
 class MeaningRow(NamedTuple):
-    """A kind of message, a status of replies, the field of the logical clock, or the role of a container."""
+    """One inferred meaning: a message kind, a reply status, the logical clock's field or a container's role."""
 
     key: str
-    """Such as `replies/feito`: the setting of `[tap]` that corrects the row, a slash, and the row's name there."""
+    """The `[tap]` setting that corrects the row, a slash, and the row's name; for example, `replies/feito`."""
     meaning: str
     basis: Basis
     messages: Sequence[Message]
@@ -76,7 +76,7 @@ def reading_of(facts: Facts) -> list[MeaningRow]:
 
 
 def unmatched_corrections(facts: Facts, reading: Sequence[MeaningRow]) -> tuple[str, ...]:
-    """Return the keys of corrections for which there is no row, or whose meaning their row cannot have."""
+    """Return the keys of corrections that match no row, or that give their row an invalid meaning."""
     # A correction may also name a kind without its destination, or a container by its address.
     choices = {f"kinds/{facts.meaning.kind(row.messages[0].wire)}": get_args(Act) for row in reading if row.messages}
     choices |= {f"roles/{host.address}": get_args(Role) for host in facts.hosts.values()}
@@ -204,8 +204,8 @@ def _has_channel_and_text(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _follows_a_list(facts: Facts, messages: Sequence[Message]) -> bool:
-    """Whether each of these requests follows a request for the list. The assignment's bot creates a channel when it has
-    found too few in the list."""
+    """Whether each of these requests follows a list request. The assignment's bot creates a channel when the list is
+    too short."""
     pairs = (pair for calls in facts.bots.values() for pair in pairwise(calls))
     return set(messages) <= {call.request for before, call in pairs if before.purpose == "list"}
 
@@ -247,8 +247,8 @@ def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
-    """Whether these messages behave like calls to an election. A publication may as well be the election's result, so
-    it counts only if another kind of message announces that."""
+    """Whether these messages behave like election calls. A publication could equally be the election's result, so it
+    counts only if a different kind of message announces the result."""
     may_announce = facts.meaning.lane(messages[0].wire) == "topic" and not facts.announcements
     return not may_announce and _follows_a_change(facts, messages)
 
@@ -279,4 +279,4 @@ _CONFIRMATIONS: dict[tuple[str, str], Callable[[Facts, Sequence[Message]], bool]
     ("announcement", "named"): _announces,
     ("copy", "named"): _carries_marks,
 }
-"""The test that confirms a purpose, by that purpose and the reason for which it was assumed (see `_basis`)."""
+"""The test that confirms each purpose, keyed by (purpose, reason it was assumed); see `_basis`."""

@@ -1,7 +1,7 @@
-"""Everything that happened in the check of a group's system, so that it can be judged again without containers.
+"""Records a system check so that it can be re-evaluated without containers.
 
-A `Record` is the plain data that is saved: captured bytes, log lines, starts and exits, the check's actions, and its
-searches of the servers' files. Where a field was renamed, `name=` keeps its stored key.
+A `Record` is the saved data: captured bytes, log lines, starts and exits, the checker's actions, and its scans of the
+servers' files. Renamed fields use `name=` to keep their stored keys.
 
 A `Recording` passes each input to a tap, which decodes the traffic. During a run it also appends the input to the
 record. `Recording.replay` later passes the saved inputs to a new tap, for example with new corrections.
@@ -35,8 +35,8 @@ LINES_MAX = 100_000
 RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
 
 ActionKind = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
-"""What the check does to a system: it subscribes to all topics (listen); kills or restarts a container; cuts one off
-from the others, and ends that (heal); stops servers; or changes the time in the coordinator's replies (shift)."""
+"""The checker's actions: subscribe to all topics (listen), kill or restart a container, partition one from the others
+(cut) and reconnect it (heal), stop servers, or change the time in the coordinator's replies (shift)."""
 
 
 class TapInput(msgspec.Struct, frozen=True, array_like=True):
@@ -66,7 +66,7 @@ class ProjectContainer(msgspec.Struct, frozen=True):
     service: str
     is_interactive: bool = False
     mounts: dict[str, str] = {}
-    """For each writable mount point, the name of what is mounted. Two containers share what has the same name."""
+    """The source name of each writable mount point. Containers with the same source name share that storage."""
 
 
 class StoredFile(msgspec.Struct, frozen=True):
@@ -74,17 +74,17 @@ class StoredFile(msgspec.Struct, frozen=True):
 
     path: str
     location: str = msgspec.field(name="place")
-    """Equal for two servers if, and only if, they have the same file."""
+    """Identifies the underlying file: the same for two servers exactly when they share it."""
     digest: int
     """The CRC-32 of its content."""
     found_texts: frozenset[str] = msgspec.field(default=frozenset(), name="holds")
     """The marks, names and texts that were found in it."""
     is_opaque: bool = False
-    """Whether it is compressed or encrypted, so that it may hold more."""
+    """Whether it is compressed or encrypted, and so may contain more than the scan found."""
     is_mounted: bool = True
     """Whether it is in a volume or a mounted folder, and so outlasts its container."""
     is_torn: bool = False
-    """Whether it is empty, or JSON that ends in the middle, as when a program is killed while it writes."""
+    """Whether it is empty or truncated JSON, as when a program is killed mid-write."""
 
 
 class DiskScan(msgspec.Struct, frozen=True):
@@ -102,7 +102,7 @@ def texts_found_in(scans: Iterable[DiskScan]) -> frozenset[str]:
 
 
 class SystemAction(msgspec.Struct, frozen=True):
-    """Something that the check did."""
+    """An action performed by the checker."""
 
     kind: ActionKind = msgspec.field(name="what")
     time: float
@@ -111,11 +111,11 @@ class SystemAction(msgspec.Struct, frozen=True):
 
 
 class Record(msgspec.Struct, kw_only=True):
-    """The check of one system."""
+    """The saved data of one system check."""
 
     version: int = VERSION
     edition: Edition
-    """The demands that the check was run for."""
+    """The requirements that the run was set up to test."""
     name: str = ""
     members: list[ProjectContainer] = []
     """The project's containers."""
@@ -129,7 +129,7 @@ class Record(msgspec.Struct, kw_only=True):
     actions: list[SystemAction] = msgspec.field(default_factory=list, name="acts")
     disk_scans: list[DiskScan] = msgspec.field(default_factory=list, name="looks")
     error_text: str = msgspec.field(default="", name="trouble")
-    """Why the system did not run, or did not run to the end."""
+    """Why the system failed to start or to finish the run."""
     error_lines: list[str] = msgspec.field(default_factory=list, name="trouble_lines")
     is_cut_short: bool = False
     """Whether a limit ended the recording."""
@@ -141,12 +141,12 @@ class Recording:
     """Observes a running project: adds to a record, and keeps a tap up to date."""
 
     def __init__(self, record: Record, sink: Sink | None = None) -> None:
-        """`sink` gets the events of a journal."""
+        """`sink` receives the journal events."""
         self.record = record
         self.corrections = record.corrections.updated(record.teacher_corrections)
         self.traffic = Traffic()
         self.events: list[TapInput] = []
-        """The starts and ends of containers."""
+        """Container starts and exits."""
         self.logs: dict[str, list[TapInput]] = {}
         self._cached_calls: dict[int, object] = {}
         self._cached_inference = 0
@@ -178,8 +178,8 @@ class Recording:
         return recording
 
     def call_cache(self, inference: int) -> dict[int, object]:
-        """Return the cache in which `ClientFacts` keeps the requests that it has interpreted. `inference` counts how
-        often the tap has inferred the meaning of the messages; when that changes, the cache is emptied."""
+        """Return the cache of requests that `ClientFacts` has interpreted. It is cleared whenever `inference`, the
+        tap's count of inference passes, changes."""
         if self._cached_inference != inference:
             self._cached_inference = inference
             self._cached_calls = {}

@@ -1,8 +1,8 @@
 """Judges the record of a group's system, and returns the report as plain data in the reader's language.
 
-The group and the teacher may correct the reading, also after the run; the record is then replayed with those
+The group and the teacher may correct the reading, even after the run; the record is then replayed with those
 corrections. The rules return `Conclusion`s, which refer to captured messages. This module turns them into verdicts that
-can be saved and shown, and `reports` writes those. Where a field was renamed, `name=` keeps its key in the JSON.
+can be saved and shown, and `reports` writes those. Renamed fields use `name=` to keep their JSON keys.
 """
 
 from __future__ import annotations
@@ -82,16 +82,16 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     kind: str = "system"
     edition: str
     error_text: str = msgspec.field(default="", name="trouble")
-    """Why the system did not run, or did not run to the end."""
+    """Why the system failed to start or to finish the run."""
     error_lines: tuple[str, ...] = msgspec.field(default=(), name="trouble_lines")
     verdicts: tuple[SystemVerdict, ...] = msgspec.field(default=(), name="rules")
     roles: dict[str, str] = {}
     """The inferred role of each container."""
     events: tuple[tuple[float, str], ...] = ()
-    """The check's faults and the containers' exits, each as a time and a sentence."""
+    """The checker's faults and the containers' exits, each as a time and a sentence."""
     remarks: tuple[str, ...] = ()
     fault_costs: tuple[str, ...] = msgspec.field(default=(), name="beyond")
-    """Sentences about what the faults cost, such as unanswered requests. They do not affect the grade."""
+    """Descriptions of the faults' impact, such as unanswered requests. They don't affect the grade."""
     messages: int = 0
     """The number of messages that were judged."""
     seconds: float = 0.0
@@ -99,13 +99,13 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     stops: tuple[UnplannedStop, ...] = ()
     reading: tuple[ReadingRow, ...] = ()
     corrections: tuple[str, ...] = ()
-    """The lines of `[tap]` with which the group has corrected the reading."""
+    """The group's `[tap]` lines that correct the reading."""
     unmatched: tuple[str, ...] = ()
-    """The keys of the corrections that fit no row."""
+    """The keys of corrections that match no row."""
     findings: tuple[str, ...] = ()
-    """What the tap found, except what the check itself has caused."""
+    """The tap's findings, excluding those caused by the checker."""
     pictures: dict[str, str] = {}
-    """The SVG of a verdict's moment, by its rule. The pages have them, and the JSON does not."""
+    """Each verdict's SVG diagram, keyed by rule. Included in HTML reports but not in JSON."""
 
     def count(self, result: str) -> int:
         return sum(verdict.result == result for verdict in self.verdicts)
@@ -143,7 +143,7 @@ def judge(
     corrections_during_run = record.corrections.updated(record.teacher_corrections).by_row()
     new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
     unmatched_keys = unmatched_corrections(facts, reading)
-    # 2. Replay it without the group's too: a correction alone must not turn a `wrong` into points.
+    # 2. Replay it without the group's corrections: a correction alone must not turn a `wrong` into points.
     uncorrected_facts = None
     if group_corrections != NO_CORRECTIONS:
         uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher_corrections=teacher)
@@ -181,10 +181,10 @@ def judge(
 
 
 def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
-    """Add the advice to run again to a question, if a correction that was made after the run concerns its rule.
+    """Suggest a rerun if a question's rule is affected by a correction made after the run.
 
-    `meanings` are those that such corrections gave. They may come too late: the check chose its requests, and the
-    server to kill, by the reading that it had during the run.
+    `meanings` are the ones assigned by such corrections. They may have come too late: the checker used the earlier
+    reading to choose its requests and the server to kill.
     """
     is_affected = not meanings.isdisjoint((*rule.purposes, "server", "client", "reference"))
     if conclusion.result != "no verdict" or conclusion.rows or not is_affected:

@@ -1,10 +1,10 @@
-"""Facts about the clients of a group's system: each request, the server that took it, its outcome, and its publication.
+"""Facts about a system's clients: each request, the server that handled it, its outcome and its publication.
 
 A *call* is a request with its reply. A request passes the broker in several hops: `ClientCall` is what the client saw,
 and `ServedCall` what the server saw. A *post* is the publication of a chat message on its channel.
 
-The check sends requests too, from the container `VISITOR`. If it has made up the text or the name in one, that
-contains a mark, which is in `call.mark`. The bots' calls have none, and neither has a request for a list.
+The checker also sends requests, from the `VISITOR` container. Any text or name that it generates contains a mark,
+stored in `call.mark`. Bot calls and list requests have no mark.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ PUBLISHED_SECONDS = 2.0
 
 @dataclass(eq=False, slots=True)
 class ClientCall:
-    """A request of a client, or of the check itself."""
+    """A request from a client or the checker."""
 
     request: Message
     reply: Message | None
@@ -45,7 +45,7 @@ class ClientCall:
     text: str
     user: str
     mark: str
-    """For the check's own requests: the mark in its text, or in the name that it brings."""
+    """For the checker's own requests: the mark in the text or new name."""
     status: ReplyStatus | None
     outcome: Outcome | None = None
     """None without a reply, or if it is not known what the reply means."""
@@ -60,8 +60,8 @@ class ClientCall:
 
     @property
     def may_be_refused(self) -> bool:
-        """Whether a server may have refused this request of the check without showing it: the name or text is one that
-        the check made up, and the reply has no status."""
+        """Whether a server may have silently refused this request: the checker generated its name or text, and the
+        reply has no status."""
         return bool(self.mark) and self.status is not None and self.status.name == NO_STATUS
 
     @property
@@ -90,11 +90,11 @@ class ChannelCreation(NamedTuple):
 class ClientFacts(Timeline):
     """Adds the clients' requests and their effects to `Timeline`. `Facts` builds on this class."""
 
-    # Requests of clients.
+    # Client requests.
 
     @cached_property
     def calls(self) -> list[ClientCall]:
-        """Every request of a client or of the check, in order, with its outcome."""
+        """Every request from a client or the checker, in order, with its outcome."""
         outcomes = {
             name: row.outcome for name, row in self.reply_rows.items() if f"replies/{name}" not in self.ignored_rows
         }
@@ -104,9 +104,9 @@ class ClientFacts(Timeline):
 
     @cached_property
     def _calls(self) -> list[ClientCall]:
-        """The calls, as yet without their outcomes: `reply_rows` derives those from the calls.
+        """The calls without their outcomes, which `reply_rows` derives from them.
 
-        During a run, the facts are built anew every second. So a call that has its reply is kept in a cache.
+        The facts are rebuilt every second during a run, so answered calls are cached.
         """
         cached_calls = {} if self.ignored_rows else self._recording.call_cache(self.meaning.inferences)
         senders = {*self.clients, VISITOR}
@@ -145,7 +145,7 @@ class ClientFacts(Timeline):
             same text, or ask for the same channel."""
             if call.purpose == "list":
                 return call in list_calls and bool(self.listed_names(call))
-            # A stored name is weak evidence, and so overrules no known status: a server may also log what it refuses.
+            # A stored name is weak evidence and never overrides a known status: a server may also log refusals.
             if call.purpose == "login":
                 return call.mark in stored_texts and call.status is not None and call.status.says_success is None
             if call.purpose == "create":
@@ -157,10 +157,10 @@ class ClientFacts(Timeline):
 
     @cached_property
     def bots(self) -> dict[str, list[ClientCall]]:
-        """The requests of each client that needs no person, by its name.
+        """Each non-interactive client's requests, keyed by name.
 
-        Nobody types during a check. So a container that expects a terminal is a bot too if it publishes by itself; in
-        an edition without fixed names, also if it sends more than one request.
+        Nobody types during a check, so a container that expects a terminal also counts as a bot if it publishes on its
+        own or, in an edition without fixed names, sends more than one request.
         """
         calls_by_sender: dict[str, list[ClientCall]] = defaultdict(list)
         for call in self.calls:
@@ -177,7 +177,7 @@ class ClientFacts(Timeline):
         return [call for call in self.calls if call.purpose == purpose and call.time < until]
 
     def marked_posts(self, since: float = 0.0, until: float = NEVER) -> list[ClientCall]:
-        """Return the check's own requests to publish that a server has accepted."""
+        """Return the checker's own publish requests that a server has accepted."""
         return [
             call for call in self.calls_for("publish", until) if call.mark and call.time >= since and call.is_accepted
         ]
@@ -188,8 +188,7 @@ class ClientFacts(Timeline):
         served_by_server: dict[str, list[ServedCall]] = {server: [] for server in self.servers}
         calls_by_body = {call.request.body: call for call in self.calls}
         pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
-        # If a broker sends a request again, or adds frames of its own, the tap does not see it as a further hop. Such a
-        # request is recognised by its body.
+        # The tap doesn't link hops when a broker resends a request or adds its own frames, so match those by body.
         brokers = self.hosts_with_role("broker")
         pairs += [
             (calls_by_body[message.body], message)
@@ -199,8 +198,7 @@ class ClientFacts(Timeline):
         for call, hop in pairs:
             if hop.receiver in served_by_server:
                 reply = self.replies.get(hop.number)
-                # Only a REP socket pairs replies with requests. On another, the next message back is taken for the
-                # reply.
+                # Only REP sockets pair replies with requests. For others, assume the next message back is the reply.
                 if reply is None and hop.wire.receiver_socket != "REP":
                     reply = self._traffic.next_on_connection.get(hop.number)
                 served_by_server[hop.receiver].append(ServedCall(call, hop, reply))
@@ -219,8 +217,8 @@ class ClientFacts(Timeline):
     def request_counts_between(
         self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
     ) -> list[int]:
-        """Return how many requests of clients a server answered between each two of the messages `moments`. Messages
-        outside the time `span` are left out."""
+        """Count the client requests that a server answered between consecutive messages in `moments`, ignoring messages
+        outside `span`."""
         served_calls = [
             served_call
             for served_call in self.answered_calls(server)
@@ -231,7 +229,7 @@ class ClientFacts(Timeline):
         requests_before = [bisect(numbers, message.number) for message in moments if since < message.time < until]
         return [after - before for before, after in pairwise(requests_before)]
 
-    # What a request has brought about.
+    # Effects of requests.
 
     def post_of(self, call: ClientCall) -> Message | None:
         """Return the publication of a client's message on the topic of its channel."""
@@ -290,8 +288,8 @@ class ClientFacts(Timeline):
         return replies_by_server
 
     def longest_standstill(self, outage: Outage) -> tuple[float, ClientCall | None]:
-        """Return the longest time of an outage in which no request succeeded, and the request with which it began.
-        If there were requests to publish, only they count: a chat that only lists its channels is not in service."""
+        """Return an outage's longest stretch without a successful request, and the request that began it. If there were
+        publish requests, only those count: a chat that can only list its channels is not available."""
         outage_calls = [call for call in self.calls if outage.since < call.time < outage.until]
         posts = [call for call in outage_calls if call.purpose == "publish"]
         waits = []
@@ -311,8 +309,8 @@ class ClientFacts(Timeline):
         return self.meaning.is_refusal(reply.wire) or bool(error_in_text(fields))
 
     def has_other_status(self, reply: Message) -> bool:
-        """Whether a reply may be a refusal in unknown words: in the field where other replies have the word for
-        success, it has another word."""
+        """Whether a reply may be an unrecognised refusal: it has a different word in the field where other replies
+        report success."""
         successes = {name for name, row in self.reply_rows.items() if row.outcome == "success"}
         successful_replies = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
         status_paths = {

@@ -1,11 +1,11 @@
-"""What the steps of the check of a system are made of: waiting, sending requests, and scanning files. `steps` has the
-script, in a subclass of `CheckClient`.
+"""Building blocks for system check steps: waiting, sending requests and scanning files. The steps themselves are in
+`steps`, in a subclass of `CheckClient`.
 
-The check does not know the group's protocol, so it makes its requests by copying one of the group's own: the *model*.
-In the copy, the text or name is replaced by a mark. Only if the edition fixes the names of services and fields (its
-demand "envelope") can the check also write a request itself.
+The checker doesn't know the group's protocol, so it copies one of the group's own requests (the *model*) and replaces
+the text or name with a mark. It can build a request from scratch only if the edition fixes the service and field names
+(the "envelope" requirement).
 
-`self._facts` is what the capture has shown so far, and every wait reads it anew.
+`self._facts` holds what the capture has shown so far; every wait refreshes it.
 """
 
 from __future__ import annotations
@@ -40,21 +40,21 @@ BUSY_FACTOR = 4
 QUIET_SECONDS = 15.0
 """A program that has sent nothing for this long is not expected to send soon."""
 REPLY_SECONDS = 4.0
-"""The shortest time for which the check waits for a reply."""
+"""Minimum reply timeout."""
 PAUSE_SECONDS = 0.08
-"""The pause between two of the check's requests."""
+"""The pause between two of the checker's requests."""
 POLL_SECONDS = 1.0
 BATCH_SIZE = 12
-"""Requests between two readings of the recording."""
+"""Requests to send between refreshes of the facts."""
 CLOCK_LEAD = 30
-"""The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
+"""The checker's logical clock runs this far ahead, so that a program that ignores it falls behind."""
 REFERENCE_LEAD = 100_000
-"""The further lead of the check's first request to the reference. A value this high in a server's message can only have
-come from the reference."""
+"""Extra clock lead for the checker's first request to the reference. A value this high in a server's message can only
+have come from the reference."""
 TIMESTAMP_AGE_SECONDS = 5.0
-"""The timestamps of the check's copies are this many seconds old, so that a reply that only repeats one stands out."""
+"""Backdate the checker's copies by this many seconds, so that an echoed timestamp stands out."""
 TEXTS_MAX = 60
-"""Maximum user names, channel names and texts of the bots, each, that are searched for in the servers' files."""
+"""Maximum bot strings of each kind (user names, channel names, messages) to search the servers' files for."""
 MODELS_MAX = 8
 BROKER_PORT = 5555
 """The port that is tried for the broker if no client has been seen."""
@@ -92,11 +92,11 @@ class RunningSystem(Protocol):
         """Change bytes in what a container sends from now on. Return False if the engine cannot do that."""
 
     def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
-        """Return the files that a container could have written, and whether these are all."""
+        """Return the files that a container could have written, and whether the list is complete."""
 
 
 class CheckClient:
-    """The check as a client of a running system."""
+    """The checker as a client of a running system."""
 
     def __init__(self, system: RunningSystem, recording: Recording, report_progress: Callable[[str], None]) -> None:
         self._system = system
@@ -143,7 +143,7 @@ class CheckClient:
             self._facts = self._system.read_facts()
 
     def _wait_for_capture(self) -> None:
-        """Wait until the recording has the check's requests; the capture is a moment behind."""
+        """Wait for the checker's requests to appear in the recording; the capture lags slightly."""
         self._wait_until(2 * POLL_SECONDS, lambda: len(self._facts.checker_requests()) >= self._sent_count)
 
     # Requests.
@@ -151,8 +151,7 @@ class CheckClient:
     def _send_requests_until(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
         """Send requests until something has happened: quickly at first, then as slowly as a bot."""
         sent_before = self._sent_count
-        # Quick requests go on until each server can have had five intervals between heartbeats or requests for the
-        # time.
+        # Keep sending quickly until each server could have completed five heartbeat or time-request intervals.
         interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
         quick_request_count = 5 * interval * len(self._facts.servers)
 
@@ -161,8 +160,8 @@ class CheckClient:
             models = self._models()
             batch_size = BATCH_SIZE if is_quick else 3
             for _request in range(batch_size if models else 0):
-                # The broker gives the requests to the servers in turn. With 2 servers and 2 models, each server would
-                # always get the same model, so one is skipped now and then.
+                # The broker distributes requests round-robin. With 2 servers and 2 models, each server would always get
+                # the same model, so skip one occasionally.
                 self._model_index += 2 if self._sent_count % 7 == 0 else 1
                 if not self._repeat(*models[self._model_index % len(models)]):
                     break
@@ -174,7 +173,7 @@ class CheckClient:
         self._wait_until(seconds, is_done, step)
 
     def _dead_server(self) -> str:
-        """Return the server that the check's last action has killed or stopped, or an empty string."""
+        """Return the server that the checker's last action has killed or stopped, or an empty string."""
         return next((action.name for action in self._record.actions[-1:] if action.kind in ("kill", "stop")), "")
 
     def _models(self) -> list[tuple[ClientCall, str]]:
@@ -208,7 +207,7 @@ class CheckClient:
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
     def _repeat(self, call: ClientCall, channel: str = "") -> bool:
-        """Repeat a call, with a mark for its text and to `channel`; return whether a reply came."""
+        """Replay a call to `channel` with a mark as its text; return whether it got a reply."""
         form = self._facts.meaning.form(call.request.wire)
         changes = {}
         if call.purpose == "publish" and form.text is not None:
@@ -218,7 +217,7 @@ class CheckClient:
         return self._send(call.request, changes)
 
     def _repeat_with_name(self, call: ClientCall) -> bool:
-        """Repeat a login, or the creation of a channel, with a mark for the name."""
+        """Replay a login or channel creation with a mark as the name."""
         old_name = call.user or call.channel
         new_name = marked_requests.marked_name(self._sent_count + 1, old_name)
         return self._send(
@@ -305,7 +304,7 @@ class CheckClient:
                 for request in group_requests
                 if request not in refused_requests or request.wire.format != "json" or "format" not in self._demands
             ),
-            # Best is a request that was accepted, then one with a clock, then one to the same host.
+            # Prefer an accepted request, then one with a clock, then one to the same host.
             key=lambda request: (
                 request in refused_requests,
                 facts.clock_of(request) is None,
@@ -335,8 +334,8 @@ class CheckClient:
         if requests and "envelope" in self._demands and requests[0].value_of("service"):
             self._ask_by_name(RequestTarget(facts.reference, requests[0].wire.port), "list", {}, lead)
             return
-        # Only a real request for the list is repeated. Some references answer a heartbeat with the list, but the check
-        # must not send heartbeats in a server's place.
+        # Only a real request for the list is repeated. Some references answer a heartbeat with the list, but the
+        # checker must not send heartbeats in a server's place.
         list_requests = [
             request
             for request, _reply in facts.server_listings
@@ -347,8 +346,8 @@ class CheckClient:
             self._send(list_requests[-1], {})
 
     def _guess_list_request(self, server: str) -> None:
-        """Try to find the request for the reference's list, if no server ever sends it. Repeat a server's last request,
-        usually a heartbeat, with each likely word as its kind, and stop if one gets no reply."""
+        """Guess the reference's list request if no server ever sends one. Replay a server's last request (usually a
+        heartbeat) with each candidate word as its kind, stopping if one gets no reply."""
         facts = self._facts
         answered_requests = [
             message for message in facts.requests_to_reference[server] if message.number in facts.replies

@@ -1,7 +1,7 @@
-"""The script of the check of a group's system: it uses the running programs, and injects faults into them.
+"""The steps of a system check: exercise the running programs and inject faults.
 
-The group's bots are the workload. They are slow, and may stop for good when a server dies. So the check repeats their
-requests, with a mark for each text and name. The steps are:
+The group's bots provide the workload. They are slow and may stop for good when a server dies, so the checker replays
+their requests with a mark for each text and name. The steps are:
 
 - Wait for the programs, subscribe to every topic, and send requests without any fault.
 - Kill a server, if possible the coordinator, keep sending, and restart it.
@@ -9,12 +9,12 @@ requests, with a mark for each text and name. The steps are:
 - Stop all servers and start them again (the rerun), to see what each has kept.
 - Change the time in the coordinator's replies, to see whether the others adopt it.
 
-Each step creates a situation that some rules need, and ends as soon as their answer is certain. The steps judge
-nothing: the rules later read the record. A busy computer makes the waits longer. If a time limit is reached first, the
-rules find too little evidence, and give no verdict.
+Each step sets up a situation that some rules need, and ends as soon as the outcome is clear. Steps evaluate nothing;
+the rules read the record afterwards. Waits are extended on a busy computer. If time runs out first, the rules lack
+evidence and give no verdict.
 
-`step_actions` has the waits and the requests. Some steps are taken only if the edition has their demand. The demand
-"envelope" means that the edition fixes the names of services and fields.
+The waiting and request helpers are in `step_actions`. Some steps run only if the edition has the matching requirement.
+The "envelope" requirement means that the edition fixes the service and field names.
 """
 
 from __future__ import annotations
@@ -40,28 +40,28 @@ from coreto.tools.compose.plan import VISITOR
 START_SECONDS = 75.0
 """Maximum wait until the servers run and the bots send."""
 WORK_SECONDS = 60.0
-"""Maximum time of sending requests until each server has answered enough of them."""
+"""Maximum time to spend sending requests until each server has answered enough."""
 BOTS_SECONDS = 45.0
-"""Maximum wait for two bursts of each bot: 22 messages, with a pause of a second, take half of it."""
+"""Maximum wait for two bursts from each bot. At one message per second, the 22 messages take half this time."""
 OUTAGE_SECONDS = 75.0
 """Maximum wait for the survivors' reaction to a kill. Real projects notice a dead server after 2 to 70 s."""
 SHORT_OUTAGE_SECONDS = 40.0
-"""That wait, for servers that have never shown any sign of a coordinator."""
+"""The same timeout, for servers that have shown no sign of a coordinator."""
 LISTED_SECONDS = 125.0
-"""If a dead server is still on the reference's list after this long, the reference is taken never to remove it."""
+"""If the reference still lists a dead server after this long, assume that it never removes it."""
 SETTLE_SECONDS = 25.0
 """Time for a message to reach a disk, for a server to catch up, or for a bot to go on."""
 SILENT_SECONDS = 30.0
 """A bot that sends nothing for this long has stopped."""
 HEARTBEAT_SECONDS = 65.0
-"""Without a number in the assignment, a heartbeat is missing if none came for this long."""
+"""The heartbeat timeout when the assignment specifies no interval."""
 CUT_SECONDS = 6.0
 """Maximum time for which a server is cut off."""
 RETURN_SECONDS = 20.0
-"""The first outage leaves this much of the limit for what follows the restart."""
+"""Time that the first outage reserves for the steps after the restart."""
 RERUN_SECONDS = 10.0
-"""Time for the servers to answer after their last restart. It comes on top of the limit of all steps."""
-# The users and the channel of the requests that the check writes itself.
+"""Time for the servers to respond after the final restart, in addition to the overall time limit."""
+# The users and the channel of the requests that the checker writes itself.
 PERSON = "visitante"
 FRIEND = "colega"
 NOBODY = "ninguem"
@@ -74,7 +74,7 @@ class SystemSteps(CheckClient):
 
     def run(self) -> None:
         self._report_progress(_("waiting for the bots"))
-        # If the engine was slow to start the containers, so are the programs in them.
+        # If the engine was slow to start the containers, the programs in them will be slow too.
         self._wait_until(START_SECONDS + 2 * (self._started_at - self._facts.start_time), self._is_up)
         if not self._facts.servers:
             return
@@ -88,7 +88,7 @@ class SystemSteps(CheckClient):
         self._work_without_faults()
         if victim := self._server_to_kill():
             self._kill_and_restart(victim)
-            self._ask_every_server("login")  # a server that has not read its file at its start now overwrites it
+            self._ask_every_server("login")  # a server that didn't load its file at startup will now overwrite it
             self._scan_disks_until(SETTLE_SECONDS, [victim], self._has_caught_up)
             self._try_the_election_again()
         self._isolate_a_server()
@@ -96,10 +96,10 @@ class SystemSteps(CheckClient):
         self._wait_until(SILENT_SECONDS, lambda: not self._is_bot_falling_silent())
         self._wait_until(HEARTBEAT_SECONDS, lambda: self._have_sent_heartbeats(2))
         self._test_the_server_list()
-        # These logins are the check's last writes before the stop, so they show whether a login itself is saved.
+        # These logins are the checker's last writes before the stop, so they show whether a login itself is saved.
         if self._seconds_left() > 0:
             self._ask_every_server("create", "login", rounds=1)
-        # `_stop_and_rerun` sets a time limit of its own. Afterwards the earlier limit holds again, a little extended.
+        # `_stop_and_rerun` sets its own time limit. Restore the earlier one afterwards, slightly extended.
         limit = self._limit_seconds
         self._stop_and_rerun()
         self._limit_seconds = limit + RERUN_SECONDS
@@ -122,7 +122,7 @@ class SystemSteps(CheckClient):
         # No program has sent its first message for a while.
         is_quiet = self._system.now() - max(first_message_times.values(), default=facts.start_time) > QUIET_SECONDS
         have_all_exited = {member.name for member in self._record.members} <= facts.exited_containers
-        # Without any request so far, a silent container that still runs may be a bot that waits before it begins.
+        # If there have been no requests yet, a silent running container may be a bot with a startup delay.
         awaits_no_bot = bool(facts.calls) or set(facts.containers_without_role) <= facts.exited_containers
         return is_quiet and (have_all_exited or (bool(facts.servers) and awaits_no_bot))
 
@@ -165,7 +165,7 @@ class SystemSteps(CheckClient):
         self._wait_for_capture()
 
     def _work_without_faults(self) -> None:
-        """Use the system while nothing is broken: send quickly, then leave it to the bots, and scan the files."""
+        """Exercise the healthy system: send quickly, let the bots run alone, then scan the files."""
         since = self._system.now()
         if self._facts.has_fixed_names:
             self._ask_for_server_list(REFERENCE_LEAD)
@@ -186,7 +186,7 @@ class SystemSteps(CheckClient):
 
     def _requests_for_three_intervals(self) -> int:
         """Return how many requests each server must answer to show three of its intervals between heartbeats, or
-        between requests for the time. If the intervals seem too long, return twice as many."""
+        between time requests. If the intervals seem too long, return twice as many."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         facts = self._facts
@@ -208,7 +208,7 @@ class SystemSteps(CheckClient):
         return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
 
     def _create_channels(self) -> None:
-        """Create a channel on each server, and no more than that takes: a program may not expect a long list."""
+        """Create a channel on each server, using as few as possible: a program may not cope with a long list."""
         # The servers take turns, so a bot's request in between can make a server miss the first round.
         for _round in range(2):
             self._ask_every_server("create", rounds=1)
@@ -250,7 +250,7 @@ class SystemSteps(CheckClient):
         killed_servers = {
             outage.name for outage in (facts.kill_outages if facts.knows_a_coordinator else facts.kill_outages[:1])
         }
-        highest_then_lowest = (*live_servers[-1:], *live_servers[:-1])  # groups let one of these two ranks win
+        highest_then_lowest = (*live_servers[-1:], *live_servers[:-1])  # groups elect either the highest or lowest rank
         return next((server for server in highest_then_lowest if server not in killed_servers), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
@@ -262,7 +262,7 @@ class SystemSteps(CheckClient):
         if not self._perform("kill", victim):
             return
         self._record_action("kill", victim, killed_at)
-        # Only a pause, after which the facts have the kill.
+        # Just a pause, so that the facts include the kill.
         self._wait_until(POLL_SECONDS, lambda: False)
         survivors = self._facts.survivors_of(self._facts.kill_outages[-1])
         is_first = len(self._facts.kill_outages) == 1
@@ -277,23 +277,24 @@ class SystemSteps(CheckClient):
         self._record_action("restart", victim)
         self._perform("restart", victim)
         since = self._record.actions[-1].time
-        # P30 watches the restarted server for three intervals between requests for the time.
+        # P30 watches the restarted server for three intervals between time requests.
         request_count = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
         self._send_requests_until(WORK_SECONDS, lambda: self._have_answered([victim], request_count, since))
 
     def _try_the_election_again(self) -> None:
-        """Kill further servers, until the death of a working coordinator has been seen.
+        """Kill more servers until an active coordinator has been killed.
 
-        The first kill may have missed it for two reasons. If no coordinator was recognised, any server may be it. And
-        servers that start together may miss each other's announcement, so that there was no accepted coordinator. A
-        server that restarts while the others listen ends that race. Such a restart takes only seconds, so it is tried
-        before another long outage.
+        The first kill can miss for two reasons. If no coordinator was recognised, it could be any server.
+        Alternatively, servers that started together may have missed each other's announcements and never agreed on one.
+        Restarting a server while the others are listening resolves that race and takes only seconds, so try it before
+        another long outage.
         """
         if "election" not in self._demands:
             return
         for _try in range(min(len(self._facts.servers), 3) + 1):
             facts = self._facts
-            # A coordinator has died that the others obeyed, or that they replaced with one whom they now obey.
+            # The killed coordinator was one that the others followed, or they replaced it with one that they now
+            # follow.
             is_judged = facts.election_outage and (
                 facts.is_coordinated(facts.election_outage.since)
                 or (facts.successor(facts.election_outage) and facts.is_coordinated())
@@ -308,10 +309,11 @@ class SystemSteps(CheckClient):
             self._kill_and_restart(victim, at_once=was_never_killed and not facts.is_coordinated())
 
     def _isolate_a_server(self) -> None:
-        """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
+        """Partition a server from everything but the broker. No rule evaluates this; the report describes the
+        impact."""
         facts = self._facts
         survivors = facts.survivors_of(facts.kill_outages[0]) if facts.kill_outages else []
-        # The steps after this one are judged, so it must leave them their time.
+        # Leave enough time for the later steps, which are graded.
         if not survivors or self._seconds_left() < 3 * SETTLE_SECONDS or not self._replicates():
             return
         isolated_server = survivors[0]
@@ -360,10 +362,10 @@ class SystemSteps(CheckClient):
             )
 
     def _stop_and_rerun(self) -> None:
-        """Stop all servers, scan their files, start them again, and ask each for what it had.
+        """Stop all servers, scan their files, restart them, and query each for its data.
 
-        A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
-        together shows that each has kept its data itself: one may otherwise copy it from another.
+        A program may buffer its writes until shutdown. Restarting all servers together is also the only way to show
+        that each persisted its own data rather than copying it from a peer.
         """
         self._record_action("stop")
         servers = self._facts.servers
@@ -408,9 +410,9 @@ class SystemSteps(CheckClient):
             self._ask_every_server("list")
 
     def _shift_the_time(self) -> None:
-        """Put the time in the coordinator's replies forward, and wait until the followers have had a chance to react.
+        """Advance the time in the coordinator's replies, and give the followers a chance to react.
 
-        This comes after all else: a clock that jumps may set off a program's timeouts.
+        This runs last because a clock jump may trigger a program's timeouts.
         """
         since, until = self._facts.synchronised_span
         time_sources = {request.receiver for request in self._facts.time_exchanges(since, until)}
@@ -472,7 +474,7 @@ class SystemSteps(CheckClient):
 
     def _have_sent_heartbeats(self, count: int) -> bool:
         """Whether the wait for each server's heartbeat number `count` is over: it has come, or is overdue. There is no
-        wait if the edition ties heartbeats to the number of messages, since the check has sent enough of those."""
+        wait if the edition ties heartbeats to the number of messages, since the checker has sent enough of those."""
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
@@ -490,8 +492,8 @@ class SystemSteps(CheckClient):
         return is_late or not is_one_short
 
     def _showed_slow_pace(self, since: float) -> bool:
-        """Whether each server has shown, at the bots' slow pace, if its heartbeats go by the messages or by a timer:
-        it has sent two more, or has paused for twice as long as at the check's quick pace."""
+        """Whether the bots' slow pace has revealed if each server's heartbeats use a counter or a timer: it has sent
+        two more, or paused twice as long as it did at the checker's fast pace."""
         if "heartbeat" not in self._demands or not self._numbers.heartbeat_messages:
             return True
         for server in self._facts.servers:
@@ -508,7 +510,7 @@ class SystemSteps(CheckClient):
         return True
 
     def _is_bot_falling_silent(self) -> bool:
-        """Whether a bot has paused for long, but not yet for long enough to have stopped."""
+        """Whether a bot has been quiet for a while, but not long enough to count as stopped."""
         facts = self._facts
         now = self._system.now()
         last_calls = [
@@ -520,14 +522,14 @@ class SystemSteps(CheckClient):
         )
 
     def _all_had_time_to_print(self) -> bool:
-        """Whether no message that a program should print may still be waiting in its output buffer."""
+        """Whether enough time has passed that no expected message can still be in an output buffer."""
         facts = self._facts
         printouts = []
         if "display" in self._demands and "envelope" not in self._demands:
             printouts += [printed_messages.printed_publications(facts, name) for name in facts.bots]
         if "printing" in self._demands:
             printouts += printed_messages.printed_exchanges(facts)
-        # Three missing messages of one kind decide the rule, whatever becomes of those that still wait.
+        # Three missing messages of one kind decide the rule, regardless of those still pending.
         is_undecided = any(printout.waiting and len(printout.missing) < 3 for printout in printouts)
         return not is_undecided
 
@@ -547,7 +549,7 @@ class SystemSteps(CheckClient):
         return expected_texts <= texts_found_in(self._record.disk_scans)
 
     def _replicates(self) -> bool:
-        """Whether the edition demands replication, and the writes from before the first fault reached every server."""
+        """Whether the edition requires replication, and the writes from before the first fault reached every server."""
         return "replication" in self._demands and bool(self._facts.marked_posts()) and self._all_is_stored()
 
     def _have_stored_posts_since(self, servers: Iterable[str], since: float) -> bool:
@@ -579,7 +581,7 @@ class SystemSteps(CheckClient):
         if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
             return True
         standstill_seconds, _first_call = facts.longest_standstill(outage)
-        # A system that stood still for more than half of the outage may only be slow to recover, so it gets more time.
+        # A system that stalled for more than half the outage may just be slow to recover, so allow more time.
         has_mostly_served = standstill_seconds < outage.seconds / 2
         return all(bots_go_on) and has_mostly_served
 
@@ -594,7 +596,7 @@ class SystemSteps(CheckClient):
         if successor not in facts.announcements:
             return outage.until - successor.message.time > QUIET_SECONDS
         survivors = facts.survivors_of(outage)
-        # Each survivor must reach its next request for the time. Two that announced themselves get a second round.
+        # Each survivor must reach its next time request. Two that announced themselves get a second round.
         rounds = 2 if len(facts.competing_claims(outage.until).keys() & survivors) > 1 else 1
         return self._have_answered(survivors, rounds * (self._numbers.sync_messages or 0) + 1, successor.message.time)
 

@@ -1,6 +1,6 @@
-"""Finds the containers that exited by themselves during the check of a system, and the bots that went silent.
+"""Finds containers that exited unexpectedly during a system check, and bots that went silent.
 
-A report lists these *stops* before its verdicts, because one crash often explains many of them. A stop is no verdict.
+These *stops* are not verdicts. A report lists them first because one crash often explains many verdicts.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ SILENT_SECONDS = 20.0
 """A bot has stopped if it sends no request for this long at the end of the check."""
 BEFORE_KILL_SECONDS = 2.0
 AFTER_KILL_SECONDS = 10.0
-"""If a stop lies this near to one of the check's kills or cuts, its description names that fault."""
+"""A stop this close to an injected kill or partition mentions that fault in its description."""
 STOPS_MAX = 12
 LINES_SHOWN = 4
 LINE_MAX = 300
@@ -49,7 +49,7 @@ def stops_in(facts: ClientFacts) -> tuple[UnplannedStop, ...]:
 
 def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
     """Yield the time, the container and a description of each exit, and of each bot that went silent."""
-    # From the check's first "stop" on, servers are down on purpose, so later silence says nothing about the project.
+    # From the checker's first "stop" on, servers are down on purpose, so later silence says nothing about the project.
     end = min((action.time for action in facts.record.actions if action.kind == "stop"), default=facts.now)
     exits = [entry for entry in facts.exits if entry.time < end]
     for entry in exits:
@@ -68,8 +68,8 @@ def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
 
 
 def _nearby_fault(facts: ClientFacts, time: float) -> str:
-    """Return a sentence about the fault that the check injected near this time, if any. The time may also lie just
-    before the fault: a bot's last request may have been on its way when the server was killed."""
+    """Return a sentence about the fault that the checker injected near this time, if any. The time may also lie just
+    before the fault: a bot's last request may have been in flight when the server was killed."""
     for action in reversed(facts.record.actions):
         if action.kind == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The check had just killed {name}.", name=action.name)

@@ -1,10 +1,10 @@
-"""Finds out from the scans of their files which of a group's servers has stored what, for the steps and the rules.
+"""Uses file scans to determine what each server stored, for the steps and the rules.
 
-The check sends logins, channels and messages that contain a mark. A scan lists which marks and texts are in each file
+The checker sends logins, channels and messages that contain a mark. A scan lists which marks and texts are in each file
 that a server can reach (see `file_search`). A file's `location` is equal for all servers that see the same file.
 
-Servers may mount one folder together, and then each scan sees the files of all. With `s1.json` and `s2.json` in it,
-each server still has its own data; with a single `data.json`, they share it. Most of this module tells these two apart.
+If servers mount the same folder, each scan sees everyone's files. With `s1.json` and `s2.json`, each server still has
+its own data; with a single `data.json`, they share it. Most of this module distinguishes these two cases.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ def changed_files(facts: Facts, server: str = "") -> set[str]:
 
 
 def servers_with_access(facts: Facts, file: StoredFile) -> set[str]:
-    """Return the servers to which a file in a mount may belong; none for a file in no mount. In a shared folder, a file
-    with one server's name in its path belongs to that server alone."""
+    """Return the servers that may own a mounted file; none if it isn't mounted. In a shared folder, a file with one
+    server's name in its path belongs to that server alone."""
     mounts = {member.name: member.mounts.values() for member in facts.record.members if member.name in facts.servers}
     users = {
         name
@@ -88,7 +88,7 @@ def stored_by_others(facts: Facts, server: str) -> frozenset[str]:
 
 
 def marked_name_calls(facts: Facts, purpose: str) -> list[ClientCall]:
-    """Return the check's logins that were accepted, or its channels that were then listed."""
+    """Return the checker's logins that were accepted, or its channels that were then listed."""
     calls = [call for call in facts.calls if call.purpose == purpose and call.is_accepted and call.mark]
     if purpose == "create":
         return [call for call in calls if any(call.mark in name for name in facts.listed_channels)]
@@ -102,15 +102,15 @@ def first_use_time(facts: Facts, call: ClientCall) -> float:
 
 
 def marked_writes(facts: Facts) -> list[ClientCall]:
-    """Return all that the check gave the servers to store."""
+    """Return everything that the checker asked the servers to store."""
     return [*marked_name_calls(facts, "login"), *marked_name_calls(facts, "create"), *facts.marked_posts()]
 
 
 def shared_files(facts: Facts) -> list[StoredFile]:
     """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
     calls = marked_writes(facts)
-    # Without any marks, the bots' user names must do. A file that came with the project may have those too, so it
-    # counts only if it has changed during the run.
+    # Without marks, fall back to the bots' user names. A file shipped with the project may contain those too, so it
+    # counts only if it changed during the run.
     tokens = {call.mark for call in calls} or {call.user for call in facts.calls_for("login") if call.user}
     changed_paths = None if calls else changed_files(facts)
     files = [file for file in files_containing(facts, tokens) if changed_paths is None or file.path in changed_paths]
@@ -125,9 +125,10 @@ def shared_files(facts: Facts) -> list[StoredFile]:
 
 
 def untested_common_files(facts: Facts) -> list[StoredFile]:
-    """Return the files that several servers can reach, with users or channels of which the check could add none.
+    """Return user or channel files that several servers can access, when the checker couldn't add such a name itself.
 
-    Such a file may have come with the project. Nothing shows whether the servers would write to it, or only read it.
+    These may have shipped with the project. There is no evidence of whether the servers write to them or only read
+    them.
     """
     names: set[str] = set()
     if not marked_name_calls(facts, "login"):
@@ -158,8 +159,8 @@ def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> l
 
 
 def standby_files(facts: Facts) -> list[StoredFile]:
-    """Return the files with messages that several servers can reach, if they are fewer than these servers. Unlike
-    `shared_files`, this includes a standby server, which has answered no request."""
+    """Return the message files that several servers can access, if there are fewer files than servers. Unlike
+    `shared_files`, this counts standby servers, which have answered no requests."""
     files = [
         file
         for file in files_containing(facts, (call.mark for call in facts.marked_posts()))
@@ -171,14 +172,14 @@ def standby_files(facts: Facts) -> list[StoredFile]:
 def unstored_calls(
     facts: Facts, server: str, expected_calls: Sequence[ClientCall], since: float = 0.0, until: float = NEVER
 ) -> list[ClientCall]:
-    """Return the marked calls of which a server has no copy of its own."""
+    """Return the marked calls missing from a server's own files."""
     missing = unstored_texts(facts, server, {call.mark for call in expected_calls}, since, until)
     return [call for call in expected_calls if call.mark in missing]
 
 
 def unstored_texts(facts: Facts, server: str, texts: set[str], since: float = 0.0, until: float = NEVER) -> set[str]:
-    """Return the texts of which a server has no copy of its own. Where files in a shared folder do not tell whose they
-    are, a text must be in as many of them as there are servers."""
+    """Return the texts missing from a server's own files. If file ownership in a shared folder is unclear, a text must
+    appear in as many files as there are servers."""
     own_texts = stored_by(facts, server, since, until)
     files = {
         file.location: file

@@ -1,8 +1,8 @@
-"""The experiment on physical clocks: the coordinator's replies tell a later time, and the followers should adopt it.
+"""The physical clock test: advance the time in the coordinator's replies, and see whether the followers adopt it.
 
-Containers share the machine's clock, so the time is changed in the reply, as it leaves the coordinator. However a time
-is written, its leading digits stay the same for minutes. They show where in a packet it is, and the digits after them
-are overwritten. A *follower* is a server that asks the coordinator for the time.
+Containers share the machine's clock, so the time is rewritten in each reply as it leaves the coordinator. In any
+encoding, a time's leading digits stay the same for minutes. They locate it in the packet, and the digits after them are
+overwritten. A *follower* is a server that asks the coordinator for the time.
 
 For example, the Unix time 1767225612 as text is to become 1767225672. Both begin with `17672256`, so a firewall rule in
 the coordinator's container replaces the two bytes after that prefix by `72` (see `Overwrite`).
@@ -91,8 +91,7 @@ def _overwrites_at_each_offset(
 
 
 def _spellings(value: object) -> list[bytes]:
-    """Return the ways in which formats write a time, each with its most significant byte first: as a binary number, as
-    a varint of Protobuf, or as text."""
+    """Return a time's possible encodings, most significant byte first: binary number, Protobuf varint or text."""
     if isinstance(value, float):
         return [struct.pack(">d", value), b"%d" % value]
     if isinstance(value, int):
@@ -101,8 +100,8 @@ def _spellings(value: object) -> list[bytes]:
 
 
 def time_replies(facts: Facts) -> list[Message]:
-    """Return the coordinator's replies to requests for the time, since the rerun. A coordinator may ask the others for
-    their time too, so the last announcement decides whose replies count; without one, those of all servers do."""
+    """Return the coordinator's replies to time requests, since the rerun. A coordinator may ask the others for their
+    time too, so the last announcement decides whose replies count; without one, those of all servers do."""
     replies = [
         message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"
     ]

@@ -1,4 +1,4 @@
-"""Facts about one run of a group's system: its containers, what the check did and when, and the messages to judge.
+"""Facts about one run of a group's system: its containers, what the checker did and when, and the messages to judge.
 
     start_time      first_fault_time                            end           rerun_time
         |-- no fault --|-- outage --|-- no fault --|-- cut --|---|-- stopped --|-- after_rerun --
@@ -8,7 +8,7 @@
 Most tables stop at `end`. `Timeline` is the base class of `Facts`, which the rules use.
 
 Some rows of the reading are only guesses. `without` gives the facts as they would be if these rows were unknown, so
-that the rules can see whether a verdict depends on a guess. `VISITOR` is the container from which the check sends.
+that the rules can see whether a verdict depends on a guess. `VISITOR` is the container from which the checker sends.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from coreto.tools.compose.plan import VISITOR
 
 NEVER = float("inf")
 CAUSE_SECONDS = 5.0
-"""A program that exits this soon after a request of the check, without answering it, has died of that request."""
+"""If a program exits this soon after a checker request without answering it, assume that the request crashed it."""
 
 _REPLICA_NUMBER = re.compile(r"[-_]?\d+$")
 
@@ -44,12 +44,12 @@ class Endpoint(NamedTuple):
 
 
 class Outage(NamedTuple):
-    """A time in which the check kept the server `name` down. `since` is the time of the command that killed it."""
+    """A period during which the checker kept the server `name` down. `since` is when the kill command was issued."""
 
     name: str
     since: float
     died_at: float
-    """When it was dead for certain; on a busy computer, that is seconds after the command."""
+    """When it was confirmed dead, which can be seconds after the command on a busy computer."""
     until: float
     """Its restart, or the end of the recording."""
     next_fault_time: float
@@ -61,11 +61,10 @@ class Outage(NamedTuple):
 
 
 class Timeline:
-    """What a recording contains at the moment of this object's creation. The recording may go on meanwhile."""
+    """A snapshot of a recording, which may still be running."""
 
     def __init__(self, recording: Recording, edition: Edition, ignored_rows: Collection[str] = ()) -> None:
-        """`ignored_rows`: the keys of rows of the reading. No fact rests on them: their messages count as not
-        understood."""
+        """`ignored_rows` lists the keys of reading rows to disregard; their messages count as unrecognised."""
         self.ignored_rows = ignored_rows
         self.record = recording.record
         self.corrections = recording.corrections
@@ -80,7 +79,7 @@ class Timeline:
         """One outage for each server in the rerun, the step that stops all servers and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
         self.end = stop_time
-        """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
+        """Later traffic is not judged: requests that queue while all servers are stopped are the checker's doing."""
         self.now = min(recording.now, self.rerun_time)
         self.log_line_count = recording.log_line_count
         self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
@@ -94,14 +93,14 @@ class Timeline:
         self.direct_messages = self._until_end(traffic.direct_messages)
         self.replies = dict(traffic.replies)
         self.all_messages = list(traffic.messages)
-        """All messages, also those after `end`. The check cannot cause a wrong format, so the rules about the form of
-        messages judge these too."""
+        """All messages, including those after `end`. The checker cannot cause a format error, so the format rules use
+        these too."""
         self._traffic = traffic
         self._events = self._until_end(recording.events)
         self._actions = self._until_end(actions)
 
     def without(self, rows: Collection[str]) -> Self:
-        """Return the facts that do not rest on these rows of the reading."""
+        """Return the facts as they would be without these rows of the reading."""
         return type(self)(self._recording, self.edition, rows)
 
     def _until_end(self, items: list[_Timed]) -> list[_Timed]:
@@ -118,7 +117,7 @@ class Timeline:
 
     @property
     def has_fixed_names(self) -> bool:
-        """Whether the edition gives the names of services and fields, as that of 2025 does."""
+        """Whether the edition prescribes service and field names, as 2025 does."""
         return "envelope" in self.edition.demands
 
     @cached_property
@@ -152,12 +151,12 @@ class Timeline:
 
     @cached_property
     def interactive_containers(self) -> set[str]:
-        """The containers that may wait for a person."""
+        """The containers that may be waiting for user input."""
         return {member.name for member in self.record.members if member.is_interactive}
 
     @cached_property
     def containers_without_role(self) -> list[str]:
-        """The containers whose role is unknown, except those that wait for a person."""
+        """The non-interactive containers whose role is unknown."""
         hosts_with_role = {name for name, host in self.hosts.items() if host.role != "unknown"}
         return [
             member.name
@@ -166,7 +165,7 @@ class Timeline:
         ]
 
     def presumed_role(self, name: str) -> str:
-        """Return the role of a container; for a silent one, that of its replicas, or else what its name says."""
+        """Return a container's role. For a silent one, use its replicas' role or guess from its name."""
         stems = {member.name: _REPLICA_NUMBER.sub("", member.service) for member in self.record.members}
         replicas = [host for host in (name, *self.hosts) if host in self.hosts and stems.get(host) == stems.get(name)]
         known_roles = (self.hosts[host].role for host in replicas if self.hosts[host].role != "unknown")
@@ -179,8 +178,7 @@ class Timeline:
 
     @cached_property
     def exits(self) -> list[TapInput]:
-        """The exits of containers that ended by themselves. A container that waits for a person, and never sent
-        anything, is left out."""
+        """The unprompted container exits, excluding interactive containers that never sent anything."""
         senders = {message.sender for message in self.direct_messages}
         return [
             entry
@@ -196,7 +194,7 @@ class Timeline:
 
     @cached_property
     def crashes(self) -> list[TapInput]:
-        """The exits with an error status that came before the first fault, and that no request of the check caused."""
+        """The error exits before the first fault that weren't caused by a checker request."""
         return [
             entry
             for entry in self.exits
@@ -212,7 +210,7 @@ class Timeline:
         return [entry.time for entry in self._events if entry.kind == "started" and entry.name == name]
 
     def fatal_request(self, entry: TapInput) -> Message | None:
-        """Return the request of the check that probably caused the exit `entry`: one that reached the program shortly
+        """Return the checker request that probably caused the exit `entry`: one that reached the program shortly
         before, and was never answered."""
         checker_requests = (
             message
@@ -243,10 +241,11 @@ class Timeline:
                     return Endpoint(name, int(description.partition(":")[2]))
         return None
 
-    # What the check did.
+    # What the checker did.
 
     def first_action(self, kind: str) -> SystemAction | None:
-        """Return the check's first action of a kind. The stop of a single server does not count: that is an outage."""
+        """Return the checker's first action of a kind. The stop of a single server does not count: that is an
+        outage."""
         return next(
             (action for action in self._actions if action.kind == kind and not (kind == "stop" and action.name)), None
         )
@@ -263,7 +262,7 @@ class Timeline:
 
     @cached_property
     def first_fault_time(self) -> float:
-        """The time of the check's first kill, cut or stop; `NEVER` if there was none."""
+        """The time of the checker's first kill, cut or stop; `NEVER` if there was none."""
         return self.next_fault_after(0.0)
 
     @cached_property
@@ -286,7 +285,7 @@ class Timeline:
 
     @cached_property
     def fault_free_spans(self) -> list[tuple[float, float]]:
-        """The times in which all servers ran: from the start, and from each restart, until the next fault."""
+        """The periods when all servers were running: from startup or a restart until the next fault."""
         restart_times = [action.time for action in self._actions if action.kind == "restart"]
         return [(since, self.next_fault_after(since)) for since in (0.0, *restart_times)]
 
@@ -306,7 +305,7 @@ class Timeline:
 
     @cached_property
     def harmful_request(self) -> Message | None:
-        """The check's first request after which a program that had been answering never answered again."""
+        """The checker's first request after which a program that had been answering never answered again."""
         last_replies = {message.sender: message.number for message in self.messages if message.pattern == "reply"}
         unanswered = {
             message.receiver: message

@@ -1,8 +1,8 @@
-"""Sorts the captured messages of a system into the lists from which `Timeline` and `Facts` are built.
+"""Indexes a system's captured messages into the lists that `Timeline` and `Facts` are built from.
 
-Each message is sorted once, when it arrives, because the steps build the facts anew every second. A request that passes
-a broker is captured once for each hop, and a publication once before the proxy and once for each subscriber. If a
-message only passes on another, that other one is its `wire.origin`.
+Each message is indexed once, on arrival, because the steps rebuild the facts every second. A brokered request is
+captured once per hop; a publication is captured once before the proxy and once per subscriber. A forwarded message's
+`wire.origin` is the message that it forwards.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from coreto.tools.capture.meaning.content import Message, first_hop
 from coreto.tools.capture.message import WireMessage
 
 MARK = re.compile(r"qz\d{4}")
-"""Matches a *mark*: the unique word in each text and name that the check sends, by which it is found again."""
+"""Matches a *mark*: the unique word that identifies each text and name sent by the checker."""
 _MARK = re.compile(MARK.pattern.encode())
 
 
 class Traffic:
-    """The messages of one recording. Every list is in the order of the capture, and only grows."""
+    """The messages of one recording. Every list is append-only and in capture order."""
 
     def __init__(self) -> None:
         self.messages: list[Message] = []
@@ -33,8 +33,8 @@ class Traffic:
         self.replies: dict[int, Message] = {}
         """The reply to each hop of a request, by the number of that hop."""
         self.next_on_connection: dict[int, Message] = {}
-        """By a message's number, the next message on its connection, if that goes in the other direction. On a socket
-        that need not reply, such as a DEALER, it may be the reply."""
+        """Maps a message's number to the next message on its connection, if that goes in the opposite direction. On a
+        socket that doesn't enforce replies, such as a DEALER, it may be the reply."""
         self.publications: list[Message] = []
         """Each publication as its author sent it."""
         self.deliveries: list[Message] = []
