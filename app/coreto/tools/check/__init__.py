@@ -5,7 +5,7 @@ whole Compose project, and captures its traffic. Both go through the same stages
 
     steps, which send requests and inject faults  →  a record  →  `rules`, which give verdicts  →  `reports`
 
-`editions` defines each year's requirements, and `classes` runs both checks for every group in a class.
+`editions` defines each year's requirements, and `classes` runs both checks forevery group in a class.
 
 Terminology:
 

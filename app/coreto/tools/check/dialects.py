@@ -1,12 +1,12 @@
-"""Finds out the dialect of a student's program: the names, status words and formats that it uses instead of the
-assignment's, such as the service `entrar` for `login`.
+"""Infers a student program's dialect: the names, status words and formats it uses in place of the assignment's, such as
+the service `entrar` for `login`.
 
-The check of one program uses this module in two ways. While it runs, it translates, so that a wrong name does not keep
-the other rules from being tested. At its end, `propose_dialect` returns the text of a file for `coreto up --dialect`,
-with which Coreto's own cluster can talk to the program (see `wire.dialect`).
+During a program check, this module translates messages so that one wrong name doesn't block the other rules.
+Afterwards, `propose_dialect` generates a file for `coreto up --dialect`, which lets Coreto's own cluster talk to the
+program (see `wire.dialect`).
 
-A name is recognised if it is a known synonym, or if its value is one that the checker sent. A client's requests do not
-show which publications it can read. So the checker publishes in several formats, and looks at which one is shown.
+A name is recognised if it is a known synonym, or if its value is one that the checker sent. A client's requests don't
+reveal which publications it can read, so the checker publishes in several formats and sees which one is displayed.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ STATUSES = {
     "publish": ("OK", "erro"),
     "message": ("OK", "erro"),
 }
-"""The status for success and the status for an error, for each service that has a status."""
+"""The success and error statuses of each service that returns one."""
 REPLY_DIALECTS: tuple[DialectValues, ...] = (
     {
         "replies": {
@@ -68,7 +68,7 @@ REPLY_DIALECTS: tuple[DialectValues, ...] = (
 )
 """Replies that a client may expect instead of those in the assignment."""
 JOINING_DIALECT: DialectValues = {"replies": {"accepted": ["channel_exists"]}}
-"""For a client that joins a channel with the request that creates it: an existing channel is answered with success."""
+"""For clients that join a channel by creating it: creating an existing channel succeeds."""
 
 _SERVICE_CONCEPTS = {
     "login": ("login", "sign up"),
@@ -86,8 +86,8 @@ _FIELD_CONCEPTS = {
     "channel": ("channel", "room"),
     "message": ("text",),
 }
-"""Both tables lead from one of Coreto's names to *concepts*: keys of `capture.meaning.words.WORDS`, each a pattern of
-the words that students use for one thing. The first match counts."""
+"""Both tables map Coreto's names to *concepts*: keys of `capture.meaning.words.WORDS`, each a pattern matching the
+words that students use for one thing. The first match wins."""
 SYNONYMS = {
     "message": ("content", "text", "texto", "conteudo", "mensagem", "msg", "body"),
     "user": ("username", "usuario", "autor", "author", "sender", "nome", "name"),
@@ -115,7 +115,7 @@ def outcome_of(reply: DecodedFrame) -> bool | None:
 
 
 def listed_names(reply: DecodedFrame) -> list[str] | None:
-    """Return the names in the first list of a reply, whatever its key and its entries are; None if it has no list."""
+    """Return the names in a reply's first list, regardless of its key or entry format; None if there is no list."""
     for value in {**reply.data, **reply.fields}.values():
         if isinstance(value, list):
             return [name for row in value for name in _cells(row) if isinstance(name, str)]
@@ -130,8 +130,7 @@ def _cells(row: object) -> list[object]:
 
 
 def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
-    """Return the fields of a request, each also under the names that other programs use. A request that names no user
-    gets the user `ana`."""
+    """Return a request's fields, each duplicated under its synonyms. The user defaults to `ana`."""
     synonym_fields = {synonym: value for field, value in data.items() for synonym in _REQUEST_SYNONYMS.get(field, ())}
     return {"user": "ana", **synonym_fields, **data}
 
@@ -153,12 +152,12 @@ def coordinator_in(message: ProgramMessage) -> str:
     return next((str(fields[key]) for key in ("coordinator", "coordenador", "leader") if fields.get(key)), "")
 
 
-# Requests of clients.
+# Client requests.
 
 
 def coreto_service(word: str) -> str:
-    """Return Coreto's name for a program's service. An unknown name stays unchanged, and so does that of a service
-    which the assignment does not have, such as `join` or `logout`."""
+    """Return Coreto's name for a program's service. Unknown names and services outside the assignment, such as `join`
+    or `logout`, are returned unchanged."""
     if word in READERS or says("further service", word):
         return word
     return next((service for service, concepts in _SERVICE_CONCEPTS.items() if _matches_any(concepts, word)), word)
@@ -216,7 +215,7 @@ def other_publications(publication: Publication) -> Iterator[tuple[DialectValues
 
 
 def name_keys(values: DialectValues, publication: Publication, output: str) -> DialectValues:
-    """Find out from a client's output which keys the client reads; return the dialect with these keys."""
+    """Infer from a client's output which keys it reads; return the dialect with those keys."""
     sent_values = {"message": publication.message, "user": publication.user}
     matches = {key: re.search(re.escape(value) + r"-(\w+)", output) for key, value in sent_values.items()}
     keys = {key: match[1] for key, match in matches.items() if match}
@@ -227,10 +226,10 @@ def name_keys(values: DialectValues, publication: Publication, output: str) -> D
 
 
 def _reply_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the table `[replies]` of a dialect: how a server's replies differ from the assignment's.
+    """Return a dialect's `[replies]` table: how a server's replies differ from the assignment's.
 
-    `status` has its status words, `keys` its keys for the two lists, `top` the fields that it puts outside `data`, and
-    `success` the key of a flag that it sends for the result.
+    `status` holds its status words, `keys` its keys for the two lists, `top` the fields it puts outside `data`, and
+    `success` the key of its success flag.
     """
     statuses: dict[str, str] = {}
     list_keys: dict[str, str] = {}
@@ -256,11 +255,11 @@ def _reply_dialect(record: ProgramRecord) -> DialectValues:
 
 
 def _request_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the table `[requests]` of a dialect: the names under which a server looks for the fields of a request.
+    """Return a dialect's `[requests]` table: the field names that a server expects.
 
-    The checker records the action "manner" if a server accepts a request only in another style (see `server_calls`).
-    Its detail "said" is the server's error for the first try. `KeyError: 'username'` there shows that the server reads
-    `username` for `user`.
+    The checker records a "manner" action if a server accepts a request only in another style (see `server_calls`). Its
+    "said" detail is the server's error from the first attempt. For example, `KeyError: 'username'` shows that the
+    server expects `username` instead of `user`.
     """
     keys: dict[str, str] = {}
     for action in record.actions("manner"):
@@ -272,7 +271,7 @@ def _request_dialect(record: ProgramRecord) -> DialectValues:
 
 
 def _publication_dialect(record: ProgramRecord) -> DialectValues:
-    """Return the table `[publications]` of a dialect: the format, keys and services that a server publishes with."""
+    """Return a dialect's `[publications]` table: the format, keys and services that a server publishes with."""
     dialect: DialectValues = {"keys": {}, "services": {}}
     for action in record.actions("published"):
         token = action.details["token"]
@@ -301,14 +300,14 @@ def propose_dialect(record: ProgramRecord) -> str:
     request_dialect = Requests()
     for message in record.messages("broker", sent=True, program="client"):
         request_dialect = learn_request_names(request_dialect, body_of(message))
-    # An action with the detail "dialect" records a dialect that the checker tried on a client, and that helped.
+    # An action's "dialect" detail records a dialect that worked when tried on a client.
     values: list[DialectValues] = [
         json.loads(entry.details["dialect"])
         for entry in record.entries
         if isinstance(entry, CheckerAction) and "dialect" in entry.details
     ]
     values.append({"requests": msgspec.to_builtins(request_dialect)})
-    # Only the check of a server records the start of a "copy".
+    # Only server checks record "copy" actions.
     if record.actions("copy"):
         values.append({"requests": _request_dialect(record)})
         values.append({"replies": _reply_dialect(record), "publications": _publication_dialect(record)})

@@ -1,7 +1,7 @@
-"""The record of the check of one student's program: its messages and output, and the actions of the checker.
+"""The record of a program check: the program's messages and output, and the checker's actions.
 
-`programs.recorder` writes the record, and the rules read it. A record is part of the saved results, so where a field
-was renamed, `name=` keeps its stored key.
+`programs.recorder` writes the record, and the rules read it. Records are saved with the results, so renamed fields use
+`name=` to keep their stored keys.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from coreto.wire.publication import topic_and_body
 from coreto.wire.schema import ALIASES
 
 Hop = Literal["broker", "proxy", "reference", "server"]
-"""The role that the checker replaces at the other end of a socket."""
+"""The role that the checker plays at the other end of a socket."""
 
 
 class RecordEntry(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
@@ -40,9 +40,9 @@ class ProgramMessage(RecordEntry, frozen=True, kw_only=True, tag="message"):
     sent: bool
     """Whether the program sent this message."""
     frames: tuple[bytes, ...]
-    """The frames of the message, except those that only route a reply."""
+    """The message's frames, excluding routing frames."""
     connection: str = ""
-    """Equal for a request and its reply; `ProgramRecord.calls` pairs them by it."""
+    """Shared by a request and its reply; `ProgramRecord.calls` uses it to pair them."""
     withheld: bool = False
     """Whether the checker kept the message instead of forwarding it."""
     translated: bytes = msgspec.field(default=b"", name="meant")
@@ -50,7 +50,7 @@ class ProgramMessage(RecordEntry, frozen=True, kw_only=True, tag="message"):
 
 
 class Subscribed(RecordEntry, frozen=True, kw_only=True, tag="subscribed"):
-    """A program's subscription to a topic prefix, or the end of the subscription (`on` is false)."""
+    """A program subscribed to a topic prefix, or unsubscribed if `on` is false."""
 
     topic: str
     on: bool = True
@@ -73,14 +73,14 @@ class Exited(RecordEntry, frozen=True, kw_only=True, tag="ended"):
 
     reason: str = ""
     is_check_at_fault: bool = msgspec.field(default=False, name="is_ours")
-    """Whether the check's limits or environment may be the cause. Such an exit is no fault of the program."""
+    """Whether the checker's limits or environment may have caused the exit, in which case the program isn't blamed."""
 
 
 class CheckerAction(RecordEntry, frozen=True, kw_only=True, tag="act"):
     """An action or observation by the checker, recorded for the rules."""
 
     name: str
-    """The headers of `client_steps`, `server_steps` and their like in `programs` list the names."""
+    """The names are listed in the module docstrings of `programs.client_steps`, `server_steps` and so on."""
     details: dict[str, str] = msgspec.field(default_factory=dict, name="words")
     """Named values that the rules read, such as the `token` in a test message."""
     evidence: tuple[ProgramMessage, ...] = ()
@@ -207,7 +207,7 @@ class ProgramRecord(msgspec.Struct, frozen=True):
 
     @property
     def client_start_time(self) -> float:
-        """The time of the latest start of the client."""
+        """When the client was last started."""
         return max((action.time for action in self.actions("started")), default=0.0)
 
     def topics(self) -> list[str]:
