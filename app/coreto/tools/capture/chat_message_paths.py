@@ -1,11 +1,11 @@
-"""Follows each chat message (a *post*) from its client to the servers, so that a diagram can show who has it.
+"""Traces each chat message (a *post*) from its client to the servers, so that a diagram can show which ones have it.
 
 A server gets a post in the client's request, or later in a copy from another server, or in a publication. Such a later
 message counts as carrying the post if it contains the post's text, and has no other known purpose. Bots repeat their
 texts, so the text alone may fit several posts: `_posts_carried_by` chooses among them.
 
-A *route* is the way in which a post reaches a server: the pattern, the kind and the port of the message, such as
-`request sync 5560`. The same post may reach a server on several routes.
+A *route* is how a post reaches a server: the message's pattern, kind and port, such as `request sync 5560`. The same
+post may arrive by several routes.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class _Post:
 
 
 class Posts:
-    """The latest posts, and which server has got which."""
+    """Recent posts, and the servers that have received each."""
 
     def __init__(self) -> None:
         self._by_id: dict[str, _Post] = {}

@@ -61,7 +61,7 @@ _SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("
 
 
 class Observer(Protocol):
-    """Gets the messages, and what happens to connections. `Tap` and `SocketSurvey` implement it."""
+    """Receives messages and connection events. Implemented by `Tap` and `SocketSurvey`."""
 
     def on_message(self, message: WireMessage, direction: Direction) -> None: ...
 
@@ -76,7 +76,7 @@ class Observer(Protocol):
 
 
 class HostDirectory(Protocol):
-    """Knows who is at the end of a connection."""
+    """Identifies the host at each end of a connection."""
 
     def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
         """Return the host at one end of a connection. `connection` is the connection's number for the end that

@@ -1,9 +1,7 @@
-"""Corrections: what the user knows better than Coreto's inference about a captured system.
+"""User overrides for what Coreto infers about a captured system, from the `[tap]` table of `check.toml`.
 
-They are the table `[tap]` of a `check.toml`.
-
-The *reading* that a check shows is a table of the inferred purposes. Each of its rows has a key, such as
-`kinds/client/entrar`, under which the user can correct it.
+A check's *reading* is its table of inferred purposes. Each row has a key, such as `kinds/client/entrar`, that a
+correction can refer to.
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ Outcome = Literal["success", "refusal"]
 
 
 class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Each value that is given replaces a guess."""
+    """Each value that is set overrides a guess."""
 
     lamport: str | int | None = None
     """The name or number of the field with the Lamport value; an empty string if there is none."""

@@ -1,7 +1,4 @@
-"""Says what the search for mistakes in a capture has examined, and what it could not decide.
-
-The sentences here keep "no finding" from being read as "no mistake".
-"""
+"""Reports what the capture analysis examined and what was inconclusive, so that "no finding" isn't read as "no bug"."""
 
 from __future__ import annotations
 

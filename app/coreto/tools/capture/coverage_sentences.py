@@ -1,4 +1,4 @@
-"""Says how much traffic of a tapped system was examined, so that "no finding" shows its evidence."""
+"""Describes how much of a tapped system's traffic was examined, as evidence for a "no finding" result."""
 
 from __future__ import annotations
 

@@ -1,12 +1,12 @@
-"""Models what each type of socket accepts, and what it drops in silence (ZeroMQ RFC 28, 29, 30 and 31).
+"""Models what each socket type accepts and what it silently drops (ZeroMQ RFC 28, 29, 30 and 31).
 
 A capture shows that a message crossed the network, but not whether the receiving program got it. `conversations` asks
 the models here. They answer with a *cause*, a code such as `no_delimiter`, which `findings` reports.
 
-Each end of a connection has a model of its socket. The model gets every message that the socket sends or receives, in
-the order of the capture, so it judges a message by the state at that moment. What a socket drops before sending is in
-no capture: `PubSocket.match` says what it would send. The RFCs leave open what becomes of a wrong envelope and of a
-second peer; there the model follows libzmq.
+Each end of a connection has a socket model. It sees every message that the socket sends or receives, in capture order,
+and evaluates each against the state at that moment. Messages dropped before sending are never captured;
+`PubSocket.match` predicts what would be sent. The RFCs don't specify how to handle a bad envelope or a second peer, so
+the models follow libzmq there.
 """
 
 from __future__ import annotations
@@ -75,8 +75,8 @@ class ReqSocket(SocketModel):
     """Accepts one reply to its latest request. The reply must begin with the envelope of that request: an empty frame,
     after a request id if ZMQ_REQ_CORRELATE is set.
 
-    With ZMQ_REQ_RELAXED, it may time out and ask again. After the requests 1 and 2, it drops the reply to 1 by its id
-    (`late_reply`). Without ids it takes that reply for the one to 2, and drops the right one (`displaced_reply`).
+    With ZMQ_REQ_RELAXED, it may time out and retry. After requests 1 and 2, it drops the reply to 1 based on its id
+    (`late_reply`). Without ids it mistakes that for the reply to 2, and drops the real one (`displaced_reply`).
     """
 
     def __init__(self, siblings: ReqSockets) -> None:
@@ -226,8 +226,8 @@ class PubSocket(SocketModel):
 
 
 class SubSocket(SocketModel):
-    """A SUB socket applies its subscriptions to what arrives, as the publisher has done before sending. So it drops a
-    publication that was under way when it cancelled the subscription."""
+    """A SUB socket filters incoming messages again after the publisher has, so it drops a publication that was in
+    flight when it unsubscribed."""
 
     peer: PubSocket
 
@@ -241,7 +241,7 @@ _MODELS: dict[str, type[SocketModel]] = {"REP": RepSocket, "PUB": PubSocket, "XP
 
 
 class SocketModels:
-    """Makes the models, and knows which connections belong to one socket."""
+    """Creates the models and tracks which connections share a socket."""
 
     def __init__(self) -> None:
         self._peer_tables: dict[tuple[Host, str, int], PeerTable] = {}

@@ -1,14 +1,14 @@
 """Reads the files that `coreto tap` takes: packet captures, `.proto` files, and the corrections in a `check.toml`.
 
-Unlike live traffic, a file can be read several times. `read_capture` uses that, so that what only later packets
-show, such as the role of a host, holds from the first message on:
+Unlike live traffic, a file can be read more than once. `read_capture` makes several passes, so that facts revealed by
+later packets, such as a host's role, apply from the first message:
 
 1. A *preview* reads the beginning of the file.
 2. If it meets connections that are older than the capture, a survey of the whole file infers their socket types.
 3. If programs may share an address, another survey infers which sockets form a program.
 4. The last pass reads the whole file, and starts with all that knowledge.
 
-After a survey that has found something, the preview is repeated.
+The preview is repeated whenever a survey finds something.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ _NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor",
 
 
 class CaptureError(ExplainedError):
-    """Raised if a file of the tap cannot be used at all."""
+    """Raised if one of the tap's input files is unusable."""
 
 
 def is_capture(path: Path) -> bool:
@@ -169,7 +169,7 @@ class _CheckFile(msgspec.Struct):
 
 
 class _RereadableCapture:
-    """Files that can be read several times. What comes from a pipe is kept in a temporary file until the last time."""
+    """Files that can be read repeatedly. Piped input is kept in a temporary file until the final pass."""
 
     def __init__(self, paths: Sequence[Path], stack: ExitStack) -> None:
         self._paths = paths

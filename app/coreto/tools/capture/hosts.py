@@ -1,4 +1,4 @@
-"""Knows the hosts of a capture, and infers their roles and the names that they give themselves.
+"""Tracks a capture's hosts, and infers their roles and self-reported names.
 
 Every handshake names the types of both sockets. Brokers and proxies are recognised first, by their sockets or by
 passing messages on unchanged. Servers, the reference and clients differ in whom they answer and whom they ask. A host
@@ -344,7 +344,7 @@ def _find_alias(host: Host, hosts: list[Host]) -> str:
 
 
 class _RoleInference:
-    """Tries one rule after the other on the hosts that have no role yet. A rule returns None if it does not apply."""
+    """Applies each rule in turn to the hosts that have no role yet. A rule returns None if it doesn't apply."""
 
     def __init__(self, hosts: list[Host]) -> None:
         self.guesses: dict[Host, RoleGuess] = {}

@@ -1,7 +1,7 @@
-"""Writes what a capture shows, and what was inferred from it, as the events of a journal.
+"""Writes a capture's traffic and inferences as journal events.
 
-It is the last step of the tap. Each host has a lane, and each message becomes a `Sent` and a `Received` event, so the
-page draws a captured system as it draws Coreto's own cluster.
+This is the tap's last stage. Each host gets a lane, and each message becomes a `Sent` and a `Received` event, so the
+web interface can draw a captured system just like Coreto's own cluster.
 """
 
 from __future__ import annotations

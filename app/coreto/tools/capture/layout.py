@@ -1,4 +1,4 @@
-"""The result of the survey: two things that are needed to read a capture, and that its packets do not state.
+"""The survey's result: two facts that are needed to read a capture but aren't stated in its packets.
 
 One is the socket types of late connections, whose handshake came before the capture began. The other is which sockets
 belong to which program, where several programs share an address. `survey` fills in a `Layout`, and `Tap` reads it.
@@ -40,7 +40,7 @@ class Program:
 
 @dataclass(slots=True)
 class Layout:
-    """Empty for a capture that began in time, and in which each program has its own address."""
+    """Empty if the capture includes every handshake and each program has its own address."""
 
     late: dict[Flow, LateSocket] = field(default_factory=dict)
     machines: dict[str, str] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""The two records of a capture: a `Host` (a program), and a `WireMessage` on its way from one host to the next.
+"""The two records of a capture: a `Host` (a program), and a `WireMessage` in flight from one host to the next.
 
 Both are mutable. The other modules of `capture` fill in their fields as more of the traffic is seen.
 """
@@ -125,7 +125,7 @@ class Host:
 
 @dataclass(eq=False, slots=True)
 class WireMessage:
-    """One hop of a message: through a broker, a request is two of these."""
+    """One hop of a message. A brokered request has two."""
 
     number: int
     """Counts the messages of the capture, from 1."""

@@ -1,4 +1,4 @@
-"""Keeps the latest events of a capture for a picture or a page.
+"""Buffers a capture's most recent events for a diagram or the web interface.
 
 As objects they would take four times the memory, so they are kept as blocks of JSON lines. When a limit is reached, the
 oldest block is dropped. Only its traffic is lost: its state events, such as the role of a host, move to a separate

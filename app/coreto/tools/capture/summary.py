@@ -1,4 +1,4 @@
-"""What a capture shows, as data: the JSON of `coreto tap`."""
+"""The capture summary that `coreto tap` outputs as JSON."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class AnnouncementSummary(msgspec.Struct, frozen=True, rename={"sender": "from"}
 
 
 class FindingSummary(msgspec.Struct, frozen=True):
-    """Something that stands out; `time` and `message` are those of its first case."""
+    """A finding; `time` and `message` refer to its first occurrence."""
 
     code: str
     text: str
@@ -68,7 +68,7 @@ class FindingSummary(msgspec.Struct, frozen=True):
 
 
 class Summary(msgspec.Struct, frozen=True, kw_only=True):
-    """Who is who, and what stands out (docs/en/captures.md explains each key)."""
+    """A capture's hosts and findings (docs/en/captures.md explains each key)."""
 
     messages: int
     packets: int

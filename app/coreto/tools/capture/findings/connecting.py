@@ -1,8 +1,8 @@
-"""Finds programs that cannot connect: sockets that do not fit, and ports where nobody listens.
+"""Detects connection failures: incompatible sockets, and ports with no listener.
 
-The codes of its findings:
+Finding codes:
 
-    wrong_socket    the handshake breaks off, because the two socket types do not fit
+    wrong_socket    the handshake fails because the socket types are incompatible
     not_zeromq      the other end answers in another protocol
     refused         a port keeps refusing connections
     unreachable     a connection gets no answer at all
@@ -57,7 +57,7 @@ class _Refusals:
 
 
 class ConnectionWatcher:
-    """Watches the attempts to connect that fail. Here, the *client* is the end that connects, whatever its role."""
+    """Watches failed connection attempts. Here, the *client* is the connecting end, whatever its role."""
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
         self.connection_count = self.one_sided_count = 0

@@ -1,10 +1,10 @@
-"""Passes each captured message to the *watchers*, each of which looks for one family of mistakes.
+"""Dispatches each captured message to the *watchers*, each of which detects one family of bugs.
 
-Three findings are made here, without a watcher of their own:
+Three findings have no watcher and are reported here:
 
     no_heartbeat     a server sends no heartbeats to the reference
-    clock_fell       a Lamport value is below the sender's last one on that connection
-    clock_ignored    a Lamport value is below one that its sender had read
+    clock_fell       a Lamport timestamp is below the sender's last one on that connection
+    clock_ignored    a Lamport timestamp is below one that its sender had read
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _RELAYS = ("broker", "proxy")
 
 
 class Watchers:
-    """Shows every message to the watchers, and from time to time lets them check for what has not happened."""
+    """Passes every message to the watchers, and periodically lets them check for missing events."""
 
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], meaning: Meaning) -> None:
         """`has_unread` says whether a host has a connection that could not be read, so that a missing message proves

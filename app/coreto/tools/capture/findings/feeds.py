@@ -1,8 +1,8 @@
 """The records that `publishing` and `subscribing` keep about each *feed*: one connection from a publisher to a
 subscriber.
 
-A publication that a full queue drops is in no capture, but its loss shows in two ways. A proxy sends a subscriber fewer
-publications than it has received for it (`Feed.expected`), or a serial number in them skips values (`Numbering`).
+A publication dropped by a full queue is never captured, but the loss shows up in two ways: a proxy forwards fewer
+publications to a subscriber than it received for it (`Feed.expected`), or a sequence number skips values (`Numbering`).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _NUMBER = re.compile(rb"\d{1,18}")
 
 @dataclass(slots=True)
 class Tally:
-    """A number of messages, and the first of them."""
+    """A message count, and the first message counted."""
 
     count: int = 0
     time: float = 0.0
@@ -44,7 +44,7 @@ class Tally:
 
 @dataclass(slots=True)
 class Subscription:
-    """A subscription, and what it has brought."""
+    """A subscription and what it has received."""
 
     topic: str
     time: float
@@ -68,7 +68,7 @@ class Subscription:
 
 @dataclass(slots=True)
 class Numbering:
-    """A number that has risen with every publication."""
+    """A number that has increased with every publication so far."""
 
     last: int
     steps: int = 0

@@ -1,7 +1,7 @@
-"""Finds host names that do not resolve (the finding `unresolved`), in DNS messages and in the logs of containers.
+"""Detects unresolvable host names (the `unresolved` finding) in DNS messages and container logs.
 
-Docker resolves the name of a running container inside the container that asks, where no capture sees it. Only the other
-questions cross the network: those for a wrong name, and those for a container that has not started yet.
+Docker resolves a running container's name inside the querying container, out of the capture's sight. Only two kinds of
+query cross the network: those for a wrong name, and those for a container that hasn't started yet.
 
 When Coreto runs the project, its own name server knows all containers, so a failed lookup is reported at once. In a
 capture file the two cases look alike, so a name is reported only if it is still asked for after `MISSING_SECONDS`.
@@ -28,7 +28,7 @@ _IN_LOG = re.compile(
 
 
 class LookupWatcher:
-    """Reports each name once for each host that looks for it in vain."""
+    """Reports each failed lookup once per name and host."""
 
     def __init__(self, findings: Findings, hosts: Hosts) -> None:
         self._findings = findings

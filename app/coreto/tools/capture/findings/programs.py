@@ -1,6 +1,6 @@
-"""Finds programs that end or fall silent, that share a name, or that do not share a format.
+"""Detects programs that exit, go silent, share a name or use mismatched formats.
 
-The codes of its findings:
+Finding codes:
 
     gone             a program closed its connections while the others went on
     silent           a program that was busy is still connected, but sends nothing more

@@ -1,10 +1,10 @@
-"""Follows publications from socket to socket, and finds those that are lost on the way or arrive in the wrong shape.
+"""Traces publications from socket to socket, and detects those that are lost or malformed.
 
-Each connection is a `Feed`. It is judged at each check while it is open, and for the last time when it closes, so it
-makes no difference whether the programs or the capture are stopped first.
+Each connection is a `Feed`. It is evaluated at every check while open and once more on closing, so it doesn't matter
+whether the programs or the capture stop first.
 
-A proxy's *inlets* are the feeds that bring it publications, and its *outlets* those that pass them on. `subscribing`
-explains subscriptions that bring nothing; this file finds:
+A proxy's *inlets* are its incoming feeds, and its *outlets* the outgoing ones. `subscribing` diagnoses subscriptions
+that receive nothing; this module reports:
 
     unheard         a publication reached the proxy, and nobody had subscribed to it
     queue_full      publications were dropped, or may have been, because a subscriber was too slow

@@ -55,7 +55,7 @@ the asker has timed out and asked again, and drops that reply on purpose."""
 
 @dataclass(slots=True)
 class _Contested:
-    """The messages on a connection whose routing id another connection has too."""
+    """The messages on a connection that shares its routing id with another."""
 
     first: WireMessage
     as_second: int = 0

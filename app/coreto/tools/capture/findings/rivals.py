@@ -1,8 +1,8 @@
-"""Finds two servers that both take themselves for the coordinator (the finding `two_coordinators`).
+"""Detects two servers that both think they are the coordinator (the `two_coordinators` finding).
 
-A *claim* is a server's announcement of itself. Two claims by different servers form a *pair*. A pair alone is no
-mistake: when servers start one after the other, each may announce itself, and the earlier ones give way without sending
-anything. So a pair is reported only if the later claim never reached the earlier server, or if the pair is *contested*.
+A *claim* is a server announcing itself, and claims by two different servers form a *pair*. A pair alone is not a bug:
+servers that start in sequence may each announce themselves, with the earlier ones stepping down silently. A pair is
+reported only if the later claim never reached the earlier server, or if the pair is *contested*.
 
 In the bully algorithm, a server of higher rank answers a claim at once with its own. So a prompt second claim,
 an *objection*, just reverses the pair; ranks are not compared. The pair is contested if the earlier server claims again

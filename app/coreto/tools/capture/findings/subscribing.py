@@ -1,11 +1,11 @@
-"""Finds why a subscriber gets nothing.
+"""Diagnoses why a subscriber receives nothing.
 
-A subscription that brings nothing is *quiet*. That alone is no mistake, since nobody may have published on its topic.
-And if somebody has, a PUB socket that lacks the subscription drops the publication before any capture sees it. So this
-file follows the subscription towards the publisher, and looks for the place where it ends. If it does arrive, a loss
-shows only by a contradiction: requests name a channel again and again, and its subscriber receives nothing.
+A subscription that receives nothing is *quiet*. That alone is not a bug, since nobody may have published on its topic.
+If somebody has, a PUB socket without the subscription drops the publication before it can be captured. This module
+therefore traces the subscription towards the publisher to see where it stops. If it does arrive, the only sign of loss
+is a contradiction: requests keep naming a channel whose subscriber receives nothing.
 
-The codes of its findings:
+Finding codes:
 
     no_subscription    a SUB socket is connected, but never subscribes
     not_forwarded      a proxy does not pass subscriptions on, or filters the topic out
@@ -57,7 +57,7 @@ SIMILARITY_MIN = 0.8
 
 
 class SubscriptionWatcher:
-    """Judges the subscriptions that have brought no publication."""
+    """Examines subscriptions that have received no publications."""
 
     def __init__(
         self, findings: Findings, hosts: Hosts, feeds_by_host: Mapping[Host, HostFeeds], election_topic: str

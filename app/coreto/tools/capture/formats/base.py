@@ -19,7 +19,7 @@ class UnreplaceableError(ValueError):
 
 
 class Format(ABC):
-    """A way of writing values as bytes. A decoded point in time is a float, in Unix seconds."""
+    """A serialization format. Timestamps decode to floats, in Unix seconds."""
 
     name: str
     """Its name in journals, in summaries, and in the table `[tap]` of a `check.toml`: `msgpack`."""

@@ -57,7 +57,7 @@ class Bson(Format):
 
 
 class _Value(NamedTuple):
-    """A value as it is written: its type's number, and its bytes."""
+    """An encoded value: its type code and bytes."""
 
     kind: int
     data: bytes

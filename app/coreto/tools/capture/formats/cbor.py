@@ -34,8 +34,8 @@ _REFERENCES = (25, 29)
 
 
 class Cbor(Format):
-    """Of the tags, only those of times are interpreted. Any other tagged value is returned as it is, so untrusted bytes
-    never make Coreto compile a regular expression or build an object."""
+    """Only time tags are interpreted. Other tagged values are returned as is, so untrusted bytes never make Coreto
+    compile a regular expression or construct an object."""
 
     name = "cbor"
     title = "CBOR"

@@ -56,7 +56,7 @@ _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 
 
 class Payload:
-    """A decoded body. Every hop of a message has the same one."""
+    """A decoded body, shared by every hop of a message."""
 
     __slots__ = ("_numbers", "codec", "content", "failed_format", "format", "kind", "route", "stamp", "value")
 
@@ -266,7 +266,7 @@ def _kind_in(value: object) -> str:
 
 
 class _Shortener:
-    """Copies a value until `SHOWN_CHARACTERS` are used up, and puts `…` for the rest."""
+    """Copies a value, truncating it with `…` after `SHOWN_CHARACTERS`."""
 
     def __init__(self) -> None:
         self._characters_left = SHOWN_CHARACTERS

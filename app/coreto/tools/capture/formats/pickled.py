@@ -1,8 +1,8 @@
-"""Python's pickle, from protocol 2 on, as pyzmq's `send_pyobj` writes it.
+"""Decodes Python pickles (protocol 2 and later), as written by pyzmq's `send_pyobj`.
 
-A pickle is a program for a stack machine, and loading it can run any code. So it is never loaded: `pickletools` lists
-its instructions, and a machine that knows only data follows them. Where the real one would import a class and call it,
-this one notes the name and the arguments.
+A pickle is a program for a stack machine, and loading one can run arbitrary code, so it is never loaded. Instead,
+`pickletools` lists its opcodes and a data-only interpreter runs them. Where the real unpickler would import and call a
+class, this one records the name and arguments.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, Me
 
 @dataclass(slots=True)
 class _Node:
-    """A plain value, a list, or a map whose `items` are keys and values in turn."""
+    """A plain value, a list, or a map whose `items` alternate between keys and values."""
 
     value: Any = None
     items: list[_Node] = field(default_factory=list)
@@ -82,7 +82,7 @@ class Pickle(Format):
 
 
 class _StackMachine:
-    """Follows the instructions of a pickle, but builds `_Node`s in place of objects."""
+    """Interprets a pickle's opcodes, building `_Node`s instead of objects."""
 
     def __init__(self, size: int) -> None:
         self._copier = _Copier(GROWTH_MAX * size)

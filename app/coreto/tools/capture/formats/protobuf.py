@@ -44,7 +44,8 @@ _RawField = tuple[int, int, Any]
 
 
 class Protobuf(Format):
-    """Decodes messages with the names of one schema. `replace` also adds a field that was left out for being zero."""
+    """Decodes messages using one schema's names. `replace` can also add a field that was omitted because it was
+    zero."""
 
     name = "protobuf"
     title = "Protobuf"

@@ -19,7 +19,7 @@ _NO_FIELDS = ("option", "reserved", "extensions")
 
 
 class SchemaError(ValueError):
-    """Raised if a `.proto` file cannot be read from `line` on."""
+    """Raised if parsing a `.proto` file fails at `line`."""
 
     def __init__(self, line: int) -> None:
         super().__init__(line)
@@ -37,7 +37,7 @@ class Field(NamedTuple):
 
 
 class Schema:
-    """The messages and enums of some files, by their full names."""
+    """The messages and enums in a set of files, keyed by fully qualified name."""
 
     def __init__(self) -> None:
         self.messages: dict[str, dict[int, Field]] = {}

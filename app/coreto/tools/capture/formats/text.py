@@ -28,7 +28,7 @@ def as_printable(raw: bytes) -> str | None:
 
 
 class Text(Format):
-    """A field that is written like a number is decoded as one. Final zero bytes are left out."""
+    """Numeric-looking fields are decoded as numbers. Trailing NUL bytes are stripped."""
 
     name = "text"
     title = "text"

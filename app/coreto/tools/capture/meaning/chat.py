@@ -1,13 +1,13 @@
-"""Infers what the requests of clients are for, from the traffic around them. Their words may be in any language.
+"""Infers the purpose of client requests from the surrounding traffic, whatever language their names are in.
 
-    publish    one of its texts is then the topic of a publication, and another is in that publication
-    direct     the same, but the topic is the name of a user
-    list       its reply has channels that the request did not name
-    create     it is the first message to have the name of a channel
-    login      a client begins with it, and it has a name that is no channel
+    publish    one of its strings becomes a publication's topic, and another appears in that publication
+    direct     the same, but the topic is a user name
+    list       its reply contains channels that the request did not name
+    create     it is the first message to mention a channel
+    login      it is a client's first request, and contains a name that is not a channel
 
-The result is a `Form` for each shape: its purpose (`act`), the reason for that, and the paths of its fields. Where
-behaviour does not decide, a known word in the kind does (see `words`), and the reason is then "named".
+The result is a `Form` for each shape: its purpose (`act`), the reason, and its field paths. If behaviour is
+inconclusive, a known word in the kind decides (see `words`), and the reason is "named".
 """
 
 from __future__ import annotations

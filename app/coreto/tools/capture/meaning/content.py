@@ -93,7 +93,7 @@ class Content:
 
 
 class Message:
-    """A `WireMessage` as the rules of the check use it, with hosts by name. Each hop is a `Message` of its own."""
+    """The checker rules' view of a `WireMessage`, with hosts identified by name. Each hop is a separate `Message`."""
 
     __slots__ = ("author", "body", "number", "receiver", "sender", "time", "wire")
 

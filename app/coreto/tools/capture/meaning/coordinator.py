@@ -1,6 +1,6 @@
-"""Infers what the messages of servers are for, and whom they announce as the coordinator.
+"""Infers the purpose of server messages, and which server they announce as the coordinator.
 
-A server's name is a text that it alone sends to the reference. The purposes are recognised like this:
+A server's name is a string that only that server sends to the reference. Purposes are recognised as follows:
 
     rank            a server's first request to the reference
     heartbeat       the request that it then repeats there, with its name
@@ -8,7 +8,7 @@ A server's name is a text that it alone sends to the reference. The purposes are
     copy            a message between servers that has the clients' data
     time            its reply has more times in it than an ordinary reply, which has just a timestamp
     election        a message between servers that is followed by an announcement
-    announcement    a publication on the topic of elections, usually `servers`, without clients' data. It names one
+    announcement    a publication on the election topic, usually `servers`, without clients' data. It names one
                     server; if such publications keep alternating between servers, they are heartbeats instead.
 
 The result is a `Form` for each shape: its purpose, and the reason. The reason is "named" if only a known word suggests

@@ -1,8 +1,8 @@
-"""Finds the logical clock among the numbers of a message, if no field is known by its name to be the clock.
+"""Finds the logical clock among a message's numbers when no field name identifies it.
 
-In a format such as Protobuf without a schema, a message may be `{1: "ana", 2: 17, 3: 240}`. The clock is the number
-that *rises* from one message of a host to the next. If several do, it is not the one that the reply *echoes*, which is
-a request's id, but the one that the reply *follows* with a slightly higher value.
+In a format such as schemaless Protobuf, a message may be `{1: "ana", 2: 17, 3: 240}`. The clock is the number that
+*rises* across a host's messages. If several do, pick the one that the reply *follows* with a slightly higher value; one
+that the reply *echoes* is a request id.
 
 `lamport` chooses one field for each route. The choice here is finer, for each class of messages, and `Meaning.clock`
 combines the two.
@@ -25,7 +25,7 @@ _Field = tuple[_MessageClass, Path]
 
 
 class Counters:
-    """How the whole numbers in a sample of messages behave."""
+    """How the integers in a sample of messages behave."""
 
     def __init__(self, sample: Sequence[Exchange]) -> None:
         self.rising: dict[_MessageClass, set[Path]] = defaultdict(set)

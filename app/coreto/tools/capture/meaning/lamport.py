@@ -1,10 +1,10 @@
-"""Infers which field of the messages holds the Lamport value.
+"""Infers which message field holds the Lamport timestamp.
 
-A Lamport value is a whole number, too small to be a time, that rises in the messages of each host. So do a request id
-and a count of messages. What sets it apart is Lamport's rule IR2 (1978): a host that has received a greater value than
-its own goes on *above* that value. This is tested only where the order is certain: a reply comes after its request, and
-on a REQ socket a request comes after the previous reply. A field that has the name of a clock needs only to rise, so
-that a program that breaks the rule can be told so.
+A Lamport timestamp is an integer, too small to be a wall-clock time, that increases across each host's messages.
+Request ids and message counters do that too. What sets it apart is Lamport's rule IR2 (1978): a host that receives a
+value greater than its own continues from *above* that value. This is tested only where the order is certain: a reply
+follows its request, and on a REQ socket a request follows the previous reply. A field named like a clock only needs to
+increase, so that programs that violate the rule can still be reported.
 
 Without a schema, Protobuf fields have only numbers, and each type of message may have its clock under another number.
 So for numbers the choice is made for each *route*: a type of socket with its port, such as `REQ:5555`.
@@ -39,7 +39,7 @@ KeysByRoute = dict[str, tuple[str, ...]]
 
 
 class Stamp(NamedTuple):
-    """A Lamport value, and the key of its field."""
+    """A Lamport timestamp, and the key of its field."""
 
     key: str
     value: int
@@ -56,7 +56,7 @@ class _Sample(NamedTuple):
 
 
 class LamportField:
-    """Collects a sample of messages, and reads Lamport values by the latest inference."""
+    """Collects a sample of messages, and reads Lamport timestamps by the latest inference."""
 
     def __init__(self, corrected_field: str | int | None) -> None:
         self.field: str | None = None if corrected_field is None else (key_of(corrected_field) or None)

@@ -35,7 +35,7 @@ the topic of elections. `post`: to any other topic. An empty string: none of the
 
 
 class Shape(NamedTuple):
-    """Equal for messages of the same kind."""
+    """A key shared by all messages of the same kind."""
 
     lane: Lane
     name: str
@@ -44,7 +44,7 @@ class Shape(NamedTuple):
 
 @dataclass(eq=False, slots=True)
 class Exchange:
-    """A message of the sample as its author sent it, and the reply, if any."""
+    """A sampled message as its author sent it, and its reply, if any."""
 
     wire: WireMessage
     content: Content
@@ -68,7 +68,7 @@ class Exchange:
 
 @dataclass(slots=True)
 class Form:
-    """What the messages of one shape are for, and where they have their values."""
+    """The purpose and field locations of messages with one shape."""
 
     act: Act = ""
     reason: str = ""

@@ -1,5 +1,4 @@
-"""Says what each captured message of an unknown chat system means. The tap, its page and the check's rules all ask
-here.
+"""Interprets the captured messages of an unknown chat system, for the tap, its web interface and the checker rules.
 
 For `{"op": "entrar", "nome": "ana"}` from a client:
 
@@ -76,7 +75,7 @@ class _Classification(NamedTuple):
 
 
 class Meaning:
-    """Learns from the messages of one system, and says what each of them is. A reply has the act of its request."""
+    """Learns from one system's messages and classifies each. A reply inherits its request's act."""
 
     def __init__(self, hosts: Hosts, lamport: LamportField, corrections: Corrections) -> None:
         self.is_stale = True

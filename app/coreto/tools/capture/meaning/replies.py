@@ -1,6 +1,6 @@
-"""Decides from the words of a reply whether it reports success, as in `{"status": "ok"}` or `{"erro": "..."}`.
+"""Decides from a reply's wording whether it reports success, as in `{"status": "ok"}` or `{"erro": "..."}`.
 
-The tap and the checks of programs and systems all use this. The words are those of `words`.
+Shared by the tap, program checks and system checks. The vocabulary comes from `words`.
 """
 
 from __future__ import annotations

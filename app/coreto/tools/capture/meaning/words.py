@@ -1,8 +1,8 @@
-"""The one table of the words that students' programs use, in English and Portuguese.
+"""The vocabulary that student programs use, in English and Portuguese.
 
-Each *concept*, such as "login", has a regular expression, and `says("login", "user_signin")` tests a text for it. What
-a message or a field is for is inferred from behaviour wherever possible. A word only breaks a tie, or decides while no
-telling behaviour has been seen.
+Each *concept*, such as "login", has a regular expression; `says("login", "user_signin")` tests a string against it. The
+purpose of a message or field is inferred from behaviour wherever possible. Words only break ties, or serve as a
+fallback until the behaviour is conclusive.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Infers the sockets of connections whose handshake came before the capture began.
 
-ZeroMQ writes whole messages, so a segment that is nothing but whole frames is a place to begin. Other protocols can
-look like single frames, so a connection counts only if it shows a message of several frames, or several that look like
-data.
+ZeroMQ writes whole messages, so parsing can start at a segment made up entirely of complete frames. Other protocols can
+resemble single frames, so a connection counts only if it carries a multipart message, or several messages that look
+like data.
 
 The survey keeps the first messages of each such connection. From them it decides which end listens, whether that end
 belongs to a broker or a proxy, and then both socket types (`_guess_socket_types`).
@@ -64,7 +64,7 @@ def find_late(pieces: Iterable[tuple[bytes, int]]) -> dict[Flow, LateSocket]:
 
 
 class _LateSurvey:
-    """Takes the place of `Conversations` as the listener of the connections, and samples their messages."""
+    """Replaces `Conversations` as the connection listener, and samples the messages."""
 
     def __init__(self) -> None:
         self.connections = Connections(self, lambda _flow: _ANYTHING)

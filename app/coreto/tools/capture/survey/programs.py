@@ -1,8 +1,8 @@
-"""Joins the sockets on a shared address into programs.
+"""Groups the sockets on a shared address into programs.
 
-Each socket begins as a program of its own. The evidence is applied from the strongest to the weakest, and never joins
-two programs that are known to differ: they talk to each other, they have different names, or both have a socket of
-which a program has only one. A socket that no evidence places stays by itself.
+Each socket starts as its own program. Evidence is applied from strongest to weakest, and never merges two programs
+known to be distinct: they talk to each other, have different names, or both have a kind of socket that occurs only once
+per program. A socket with no evidence stays on its own.
 
 A *vote* (see `sockets`) is a message of one socket that seems to continue the work of another, and a *ballot* is a
 message that could vote.
@@ -44,7 +44,7 @@ _SINGLE = ("REP", "SUB")
 
 
 class _Purpose(NamedTuple):
-    """Equal for the sockets that do the same job in different programs."""
+    """A key shared by sockets that do the same job in different programs."""
 
     socket_type: str
     target: Hashable
@@ -55,7 +55,7 @@ class _Purpose(NamedTuple):
 
 @dataclass(eq=False, slots=True)
 class _SocketGroup:
-    """The sockets that are so far taken for one program."""
+    """The sockets currently believed to form one program."""
 
     sockets: list[ObservedSocket]
     in_other_programs: set[ObservedSocket]

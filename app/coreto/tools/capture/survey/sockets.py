@@ -1,9 +1,9 @@
 """Collects evidence that two sockets on a shared address belong to one program. `programs` draws the conclusions.
 
-The sockets of a program share its Lamport clock. Suppose that a REP socket receives the value 40, and a PUB socket that
-last sent 12 then sends 41. The PUB socket's own history cannot explain 41, but that of the REP socket does. This is a
-*vote* of the PUB socket for the REP socket. A message without a Lamport value votes for the socket that is just serving
-a request, and a subscription votes for the socket that has just named its topic.
+A program's sockets share its Lamport clock. Suppose a REP socket receives 40, and a PUB socket that last sent 12 then
+sends 41. The PUB socket's own history cannot explain 41, but the REP socket's can, so the PUB socket *votes* for the
+REP socket. A message without a Lamport timestamp votes for the socket currently serving a request, and a subscription
+votes for the socket that just mentioned its topic.
 
 Two sockets that exchange requests, even through a broker, belong to different programs.
 """
@@ -43,7 +43,7 @@ RETRY_SECONDS = 0.5
 
 @dataclass(eq=False, repr=False, slots=True)
 class ObservedSocket:
-    """A socket that listens, or one connection of a socket that connects."""
+    """A listening socket, or one connection of a connecting socket."""
 
     id: SocketId
     address: str

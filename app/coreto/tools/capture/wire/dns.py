@@ -19,7 +19,7 @@ cannot reach the internet."""
 
 
 class Lookup(NamedTuple):
-    """A question about the address of `name`, or its answer."""
+    """A DNS query for the address of `name`, or its response."""
 
     name: str
     addresses: list[bytes]

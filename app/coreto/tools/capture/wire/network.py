@@ -89,7 +89,7 @@ def read_segments(pieces: Iterable[tuple[bytes, int]], on_segment: OnSegment) ->
 
 
 class Network:
-    """Passes on what packets carry, and counts in `unread` those that it cannot read."""
+    """Forwards packet payloads, and counts unreadable packets in `unread`."""
 
     def __init__(self, on_segment: OnSegment, on_lookup: OnLookup, unread: Counter[str]) -> None:
         self.now = 0.0

@@ -42,7 +42,8 @@ def begins_capture(first_bytes: bytes) -> bool:
 
 
 class _Interface(NamedTuple):
-    """A network interface of a pcapng file. Its packets' times count `per_second` units, from `offset` seconds."""
+    """A network interface in a pcapng file. Its timestamps have `per_second` ticks per second, starting at `offset`
+    seconds."""
 
     link_type: int
     per_second: int
@@ -54,7 +55,7 @@ class _DamagedError(Exception):
 
 
 class PacketReader:
-    """Reads one stream. After damage it reads no more, because neither format marks where a packet begins."""
+    """Reads one stream. Stops at the first corruption, because neither format marks where a packet begins."""
 
     def __init__(self, on_packet: Callable[[float, int, bytes], None], on_name: Callable[[str, str], None]) -> None:
         """`on_packet` gets the time, the link type and the bytes; `on_name` an address and its host name."""

@@ -1,13 +1,13 @@
-"""Puts the segments of TCP connections in order (RFC 9293), and feeds each direction to its reader in `zmtp`.
+"""Reassembles TCP streams (RFC 9293), and feeds each direction to its `zmtp` reader.
 
-The reading of a direction begins at the first of these:
+Each direction is read starting from the first of:
 
 - its SYN;
 - a segment that begins with ZeroMQ's greeting, if the SYN was not captured;
 - a segment of whole frames, if the connection is older than the capture and the survey has inferred its socket types.
 
-Segments that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A connection
-stays in the table after its end, so that late copies of its segments are recognised.
+Out-of-order segments are held until the gap is filled, and duplicate bytes are dropped. Closed connections stay in the
+table so that late duplicates are recognised.
 """
 
 from __future__ import annotations
@@ -43,15 +43,15 @@ _HALF = 0x8000_0000
 
 
 class LateSocket(NamedTuple):
-    """What the missed beginning of a connection would have shown about the sender of one direction: its socket type,
-    and whether it opened the connection."""
+    """What a missed handshake would have revealed about one direction's sender: its socket type, and whether it opened
+    the connection."""
 
     socket: str
     connects: bool | None
 
 
 class ConnectionListener(Protocol):
-    """Gets what happens on connections."""
+    """Receives connection events."""
 
     def on_socket(self, stream: Stream) -> None:
         """The sender's socket type has become known."""
@@ -214,7 +214,7 @@ class Stream:
 
 
 class Connections:
-    """The table of connections."""
+    """The connection table."""
 
     def __init__(
         self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None
