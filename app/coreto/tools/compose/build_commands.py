@@ -1,9 +1,9 @@
-"""Writes the `docker build` commands that make the images of a student's compose project.
+"""Generates the `docker build` commands for a student's Compose project.
 
-`docker compose build` is not used. It hands the compose file to Bake, Docker's tool for building several images, which
-evaluates templates in every value and joins some values with commas: an untrusted project could smuggle options in.
-Here each value of the project is one whole argument, a secret is a copy under a name that Coreto chooses, and no
-argument leaves a value to the environment.
+We avoid `docker compose build` because it passes the compose file to Bake, Docker's multi-image builder, which
+evaluates templates in every value and joins some values with commas. An untrusted project could use that to inject
+options. Here, each project value is a single argument, secrets are copied under names that Coreto chooses, and no
+argument takes its value from the environment.
 
 Coreto builds each image under a tag of its own (see `plan`). So a Dockerfile with `FROM chat-base` is rewritten to name
 the tag, and its job waits for the job that builds that tag.

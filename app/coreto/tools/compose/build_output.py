@@ -1,8 +1,8 @@
-"""Chooses the lines that explain why the build of an image failed.
+"""Extracts the lines that explain a failed image build.
 
-The last lines of the output are not enough. BuildKit, Docker's builder, interleaves the lines of several steps and
-closes with a summary; and a compiler names its error first, and ends with advice. So three things are kept: the title
-of the step that failed, its first lines that name an error, and its last lines.
+The tail of the output is not enough. BuildKit, Docker's builder, interleaves several steps and ends with a summary, and
+compilers print the error first and advice last. We therefore keep the failed step's title, its first error lines and
+its last lines.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _ERROR = re.compile(r"\b(error|erro|fatal|undefined|exception)\b|\bERR!|^e: |^\S
 
 
 class _Step:
-    """The lines that are kept of one step of a Dockerfile, by their numbers in its output."""
+    """The retained output of one Dockerfile step, keyed by line number."""
 
     def __init__(self, title: list[str]) -> None:
         self._title = title

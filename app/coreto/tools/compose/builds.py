@@ -28,7 +28,7 @@ SLICE_SECONDS = 0.5
 
 
 class BuildJob(msgspec.Struct, frozen=True):
-    """The arguments of `docker` that make the image of these services."""
+    """The `docker` arguments that produce the image for these services."""
 
     services: tuple[str, ...]
     arguments: tuple[str | Path, ...]

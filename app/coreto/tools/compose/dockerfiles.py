@@ -1,7 +1,7 @@
-"""Reads an untrusted project's Dockerfile, and writes the one that is really built.
+"""Rewrites an untrusted project's Dockerfile before it is built.
 
-Two things are rewritten: the project's own images get the tags under which Coreto builds them, and cache mounts get ids
-that no other project has. Every line keeps its number, so the builder's errors fit the original.
+The project's own images get the tags that Coreto builds them under, and cache mounts get ids unique to the project.
+Line numbers are preserved, so build errors match the original.
 """
 
 from __future__ import annotations

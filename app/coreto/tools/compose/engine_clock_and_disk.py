@@ -1,7 +1,7 @@
-"""Follows the clock and the free disk space of the engine's machine, which may not be this computer.
+"""Monitors the clock and free disk space on the engine's machine, which may not be this computer.
 
-Packets and logs are stamped there. The clock of a virtual machine can be minutes off after a laptop has slept, so all
-times of a run are on the engine's clock.
+Packets and logs are timestamped there. A virtual machine's clock can be minutes off after a laptop sleeps, so all times
+in a run use the engine's clock.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class EngineClock:
 
 
 class DiskWatch:
-    """Decides from the readings of one disk when a project must stop."""
+    """Decides when a project must stop, based on one disk's free space."""
 
     def __init__(self) -> None:
         self._reserve = 0

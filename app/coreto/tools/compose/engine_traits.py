@@ -22,7 +22,7 @@ class Limitation(NamedTuple):
 
 
 class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
-    """The properties of an engine. The defaults are those of a current Docker."""
+    """An engine's capabilities. The defaults describe a current Docker."""
 
     name: Literal["Docker", "Podman"] = "Docker"
     version: str = ""

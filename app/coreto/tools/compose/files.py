@@ -27,7 +27,7 @@ END_BYTES = 1 << 20
 
 
 class Files(msgspec.Struct):
-    """Regular files by their paths. `is_whole`: none was cut or left out."""
+    """Regular files, keyed by path. `is_whole` means that none was truncated or omitted."""
 
     contents: dict[str, bytes] = {}
     is_whole: bool = True

@@ -41,7 +41,7 @@ _LITTER = frozenset({"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "$recy
 
 
 class ChosenFile(NamedTuple):
-    """One of several files that could be meant."""
+    """A file chosen from several candidates."""
 
     file: Path
     note: str

@@ -1,7 +1,7 @@
 """Defines the *helper* image, and the `docker run` commands for its containers.
 
-These containers do all that needs root or Linux: they capture packets, load firewall rules and relay connections. So
-Coreto itself needs no root, and no Linux host.
+These containers do everything that requires root or Linux: capturing packets, loading firewall rules and relaying
+connections. Coreto itself therefore needs neither.
 """
 
 from __future__ import annotations

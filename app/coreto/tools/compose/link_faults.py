@@ -1,8 +1,8 @@
 """Injects network faults between containers: cut links, lost packets and changed bytes.
 
-Each is a rule of the Linux firewall nftables (`nft`), in the network namespace of the sending container. A packet that
-is dropped there never crosses the bridge, so the capture has only what arrives. The rules act on packets, not on
-messages: TCP sends a lost packet again, and a cut in one direction also stops the acknowledgements of the other.
+Each fault is an nftables (`nft`) firewall rule in the sending container's network namespace. Packets dropped there
+never cross the bridge, so the capture contains only what arrives. The rules act on packets, not messages: TCP
+retransmits lost packets, and cutting one direction also blocks the other direction's acknowledgements.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ TCP_HEADER_BYTES = 20, 60
 
 
 class Overwrite(NamedTuple):
-    """Replaces the bytes between `before` and `after` by as many others, in the packets that leave a TCP port."""
+    """A same-length replacement of the bytes between `before` and `after`, in packets leaving a TCP port."""
 
     port: int
     before: bytes
@@ -70,7 +70,7 @@ def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[
 
 
 class Firewalls:
-    """Keeps the rules in the containers equal to the active faults."""
+    """Keeps the containers' firewall rules in sync with the active faults."""
 
     def __init__(self, engine: Engine, plan: RunPlan, run: str) -> None:
         self._engine = engine

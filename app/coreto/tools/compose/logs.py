@@ -1,4 +1,4 @@
-"""Limits the lines that are shown of each container's output, and fetches the last errors of one that has crashed.
+"""Throttles each container's displayed output, and fetches a crashed container's last errors.
 
 Without the limit, a program that prints in a loop would crowd out the output of all other containers.
 """
@@ -29,7 +29,7 @@ Line = tuple[str, float]
 
 
 class Throttle:
-    """Chooses the lines of one container that are shown. May be used from any thread."""
+    """Selects which of a container's lines to display. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -1,11 +1,10 @@
-"""Turns a student's compose project, which `safety_checks` has accepted, into the compose file that really runs.
+"""Turns a student's Compose project, once `safety_checks` has accepted it, into the compose file that actually runs.
 
 The project runs from a copy of its folder, so that it cannot change the original. The plan changes three things:
 
-- Every replica becomes a service of its own, so that one name means one container: `server-1`, `server-2`.
-- Containers, volumes and networks get the name of the run in front. The names that the programs know live on as network
-  aliases.
-- Images that are built get tags of Coreto's, or `image: python:3.12` beside `build` would replace the user's own image.
+- Each replica becomes a separate service, so one name means one container: `server-1`, `server-2`.
+- Containers, volumes and networks are prefixed with the run's name. The original names remain as network aliases.
+- Built images get Coreto's own tags; otherwise `image: python:3.12` next to `build` would replace the user's image.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ Model = dict[str, Any]
 
 
 class ProjectLimits(msgspec.Struct, frozen=True, kw_only=True):
-    """What a project may use. Memory and processes (threads count too) are those of each container."""
+    """A project's resource limits. The memory and process limits (including threads) are per container."""
 
     memory_mib: int = 1024
     processes: int = 1024

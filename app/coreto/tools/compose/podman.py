@@ -1,4 +1,4 @@
-"""Makes up for what Podman does differently from Docker: in its logs, its bridges and its name server."""
+"""Works around Podman's differences from Docker in logs, bridges and name resolution."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """Keeps an untrusted compose file from making Compose read files outside the project.
 
-`docker compose config` opens every `include`, `extends`, `env_file` and `label_file` at once, even on the network, and
-its output does not show where a value came from. So these keys must be checked before, in the YAML. While Compose
-reads, each path in the project's copy is replaced by the absolute path that was checked, so that Compose cannot resolve
-it differently.
+`docker compose config` immediately opens every `include`, `extends`, `env_file` and `label_file`, even remote ones, and
+its output doesn't show where a value came from. These keys must therefore be validated first, in the YAML. While
+Compose runs, each path in the project's copy is replaced with the validated absolute path, so Compose cannot resolve it
+differently.
 """
 
 from __future__ import annotations

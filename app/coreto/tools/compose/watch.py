@@ -48,9 +48,9 @@ State = Literal["created", "running", "paused", "killed", "down"]
 
 
 class Observer(Protocol):
-    """Receives what happens, always under the watch's lock. Times are Unix seconds on the engine's clock.
+    """Receives project events, always under the watch's lock. Times are Unix seconds on the engine's clock.
 
-    `name` tells which container has an IP address. `tick` says that all events that have arrived were delivered.
+    `name` maps an IP address to its container. `tick` signals that all events received so far have been delivered.
     """
 
     def feed(self, data: bytes, source: int = 0) -> None:

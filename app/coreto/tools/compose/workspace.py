@@ -1,8 +1,8 @@
-"""The folder and the name of one run, and the removal of everything that a run leaves.
+"""Manages a run's folder and name, and cleans up everything that a run leaves behind.
 
-A run first makes a folder in the user's cache and locks it. Only then does it create anything in the engine, and
-everything there has a label with the folder's name. The system releases the lock when Coreto ends, in whatever way. So
-a folder that is not locked belongs to a dead run, and the next run removes what has that label, then the folder.
+A run creates and locks a folder in the user's cache before it creates anything in the engine, where everything is
+labelled with the folder's name. The OS releases the lock however Coreto exits. An unlocked folder therefore belongs to
+a dead run: the next run removes everything with that label, then the folder.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _REMOVALS = {"container": ("--force", "--volumes"), "network": (), "volume": ("-
 
 
 class Workspace:
-    """A private folder that stays locked while its run lives."""
+    """A private folder that stays locked for the duration of its run."""
 
     def __init__(self, engine: Engine, path: Path) -> None:
         self._engine = engine
