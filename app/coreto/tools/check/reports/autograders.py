@@ -38,7 +38,7 @@ class Suite(NamedTuple):
 
 
 def xml_text(text: str) -> str:
-    """Return text for an element or attribute of XML. Characters that XML does not allow become `?`."""
+    """Escape text for an XML element or attribute. Characters that XML does not allow become `?`."""
     return escape(_NOT_XML.sub("?", text))
 
 

@@ -1,8 +1,8 @@
 """Draws the messages behind a verdict as a space-time diagram, with one lane for each program, for the HTML reports.
 
-Coreto's diagrams are drawn from journal events. The check of a system has those already, in its *replay*: the journal
-that the tap writes from the record. Only the messages that the verdict cites as evidence are drawn, with a few
-neighbours. The record of a single program is first converted into events, by `events_of`.
+Diagrams are drawn from journal events. A system check already has them in its *replay*, the journal that the tap writes
+from the record. Only the messages that the verdict cites are drawn, plus a few neighbours. A program check's record is
+first converted to events by `events_of`.
 """
 
 from __future__ import annotations
@@ -37,13 +37,13 @@ TRIP_SECONDS = 0.0002
 AROUND_SECONDS = 0.02
 """Seconds that a diagram shows before and after the messages of a failure."""
 EVENTS_MAX = 40
-"""Maximum events in the picture of a single program."""
+"""Maximum events in a program check's diagram."""
 CITED_MAX = 4
 NEIGHBOURS = 3
-"""The picture of a system has at most `CITED_MAX` cited messages, and `NEIGHBOURS` others near them."""
+"""A system diagram shows at most `CITED_MAX` cited messages and `NEIGHBOURS` nearby ones."""
 KINDS_MAX = 6
 AFTER_SECONDS = 30.0
-"""If a verdict cites no message, its picture has up to `KINDS_MAX` messages from the `AFTER_SECONDS` after its time."""
+"""If a verdict cites no message, its diagram shows up to `KINDS_MAX` messages from the next `AFTER_SECONDS`."""
 ROUNDED_SECONDS = 0.1
 """A verdict's time is rounded to this."""
 MARK = "►"
@@ -109,10 +109,10 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
 
 
 def _labelled(event: Traced, *, is_cited: bool) -> Traced:
-    """Return an event with the clock value that its message carries, and with `MARK` if the verdict cites it.
+    """Label an event with its message's Lamport timestamp, and with `MARK` if the verdict cites it.
 
-    A broker has no clock of its own, so its events would show no value. But the value that it passes on may be what the
-    verdict is about.
+    A broker has no clock, so its events would otherwise show no value, yet the verdict may be about the one it
+    forwards.
     """
     clock = event.stamp if isinstance(event, Sent) else event.clock
     return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
@@ -150,8 +150,8 @@ def _events(report: CheckReport) -> Iterator[Event]:
 
 
 def _send_and_receive_events(message: ProgramMessage, number: int, time: float) -> Iterator[Event]:
-    """Yield the sending and the receipt of a message; only the sending if the checker withheld it. The record has just
-    one time for both, so the receipt is put `TRIP_SECONDS` later."""
+    """Yield a message's send and receive events (only the send if the checker withheld it). The record has a single
+    time for both, so the receive is placed `TRIP_SECONDS` later."""
     content = body_of(message)
     clock = number_at(content) or 0
     stamp = clock if 0 < clock <= CLOCK_MAX else 0

@@ -37,10 +37,10 @@ COURSE_POINTS = (
     (0.75, (31,)),  # its replication: 1
     (0.25, (32,)),
 )
-"""The points for `--weights course`. `(0.25, (4, 13))` gives 0.25 points each to the rules P4 and P13.
+"""The rubric for `--weights course`. `(0.25, (4, 13))` gives 0.25 points each to P4 and P13.
 
-Each comment has the sum of its line; the last two lines share one. The sum for each program is from the course's
-marking sheet of 2025; the split among the rules is Coreto's own.
+Each comment gives its line's total; the last two lines share one. The per-program totals come from the course's 2025
+rubric; the split among rules is Coreto's own.
 """
 
 
@@ -62,7 +62,7 @@ def write_file(path: Path, text: str, report_progress: Callable[[str], None] | N
 
 
 def report_data(report: Report) -> dict[str, Any]:
-    """Return a report as data for JSON. Programs and systems have different keys, which were released and must stay."""
+    """Return a report as JSON-ready data. Programs and systems use different keys, kept for backward compatibility."""
     if isinstance(report, SystemReport):
         data: dict[str, Any] = msgspec.to_builtins(report)
         del data["pictures"]
@@ -145,8 +145,8 @@ def _explanation(verdict: AnyVerdict, report: Report) -> str:
 
 
 def read_weights(path: str | None) -> dict[str, float]:
-    """Read the points for each rule from a TOML file; without a file, each rule has 1 point. Raise `FormatError` if
-    the file cannot be used."""
+    """Read the rubric from a TOML file; by default, each rule is worth 1 point. Raise `FormatError` if the file cannot
+    be used."""
     if path is None:
         return dict.fromkeys(EVERY_RULE, 1.0)
     if path == "course" and not Path(path).is_file():

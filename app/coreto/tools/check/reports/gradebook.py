@@ -1,6 +1,6 @@
-"""Combines the results of a class with the teacher's file of decisions, and writes the pages and tables from them.
+"""Combines a class's results with the teacher's decisions file, and writes the pages and tables.
 
-A group's results go through two stages, each time that the file is read:
+Each time the file is read, a group's results go through two stages:
 
 1. *Corrections* say what one of the group's messages really means. Its saved record is judged again with them.
 2. *Decisions* replace single verdicts.
@@ -46,30 +46,30 @@ class Outputs(msgspec.Struct, frozen=True, kw_only=True):
     excel: bool = False
     """Whether the CSV is written for a spreadsheet, with headings in the reader's language."""
     older: bool = False
-    """`--older-forms`: whether the CSV has the columns and numbers of the first release that had this table."""
+    """`--older-forms`: use the CSV columns and numbers from the first release of this table."""
     files: Mapping[str, Path] = {}
-    """Further files, by their kind: `csv`, `html` or `junit`."""
+    """Additional output files, by kind: `csv`, `html` or `junit`."""
 
 
 class Gradebook:
-    """The groups' results with the teacher's decisions applied. The decisions are only in their file, so a teacher may
-    edit that at any time."""
+    """The groups' results with the teacher's decisions applied. Decisions are stored only in the decisions file, so the
+    teacher can edit it at any time."""
 
     def __init__(self, checked_groups: Sequence[GroupResults], outputs: Outputs) -> None:
-        """Raise `DecisionsError` if the file of decisions cannot be used."""
+        """Raise `DecisionsError` if the decisions file cannot be used."""
         self.outputs = outputs
         self.path = outputs.folder / FILE
         self._recorded_groups = checked_groups
-        """The results as the check left them. `read` derives `_undecided_groups`, with the corrections, and `groups`,
-        with the decisions too."""
+        """The checker's original results. `read` applies the corrections to get `_undecided_groups`, then the decisions
+        to get `groups`."""
         self._corrected: dict[str, tuple[Corrections, GroupResults]] = {}
-        """A cache: by a group's name, its latest corrections and its results with them."""
+        """Caches each group's latest corrections and corrected results, by group name."""
         self._written_groups: dict[str, GroupResults] = {}
-        """By a group's name, the results that its page on the disk shows."""
+        """The results last written to each group's page, by group name."""
         self.read()
 
     def read(self) -> None:
-        """Bring `groups` up to date with the file; raise `DecisionsError` if that cannot be used."""
+        """Refresh `groups` from the file; raise `DecisionsError` if it cannot be used."""
         self._decisions = read_decisions(self.path)
         self._correction_lines = corrections_with_lines(self.path)
         corrections = read_row_corrections(self.path)
@@ -99,7 +99,7 @@ class Gradebook:
         self.read()
 
     def _with_corrections(self, group: GroupResults, corrections: Corrections | None) -> GroupResults:
-        """Return a group as judged with these corrections. The last result is kept, since judging is slow."""
+        """Return a group's results under these corrections. Evaluation is slow, so the last result is cached."""
         if corrections is None:
             return group
         applied_corrections, corrected_group = self._corrected.get(group.name, (None, group))
@@ -109,9 +109,9 @@ class Gradebook:
         return corrected_group
 
     def _judged_again(self, group: GroupResults, corrections: Corrections) -> GroupResults:
-        """Judge a group's saved record with corrections.
+        """Re-evaluate a group's saved record with corrections.
 
-        A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting.
+        A changed verdict loses its diagram: redrawing needs a full replay, and the teacher is waiting.
         """
         if group.system is None:
             return group
@@ -127,8 +127,8 @@ class Gradebook:
         return replace(group, system=replace(report, pictures=pictures), notes=notes)
 
     def unused(self) -> Iterator[str]:
-        """Yield a sentence if the file has decisions that belong to no verdict of this class, and one for each
-        correction that belongs to no row."""
+        """Yield one warning if any decisions match no verdict in this class, and one for each correction that matches
+        no row."""
         judged_pairs = {(one_line(group.name), verdict.rule) for group in self.groups for verdict in group.verdicts()}
         unused_names = []
         for name, group_decisions in self._decisions.items():

@@ -14,7 +14,7 @@ from coreto.tools.check.rules.rule import AnyRule, Result, applicable_rules, par
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 
 FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
-"""The heading for the rules whose numbers begin with each letter."""
+"""The heading for each rule number prefix."""
 
 
 class RuleDescription(msgspec.Struct, frozen=True):
@@ -32,10 +32,9 @@ class RuleDescription(msgspec.Struct, frozen=True):
 
 
 def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[RuleDescription]:
-    """Describe the rules that apply in these editions; or the one with this number, whether it applies or not.
+    """Describe the rules that apply in these editions, or just the rule `number`, whether or not it applies.
 
-    The rules for single programs are looked up in the edition `for_programs`, and those for systems (P) in each edition
-    of `for_systems`.
+    Program rules are looked up in the edition `for_programs`, and system rules (P) in each edition of `for_systems`.
     """
     rules_by_edition: list[tuple[Edition, Sequence[AnyRule]]]
     rules_by_edition = [
@@ -52,7 +51,7 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
 
 
 def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> RuleDescription:
-    """Describe a rule with its demands in all `editions`, and with its part in the edition `last`."""
+    """Describe a rule with its requirements in all `editions`, and with its part in the edition `last`."""
     demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
     why = _(rule.why) if rule.why else ""
     fix = _(rule.advice) if rule.advice else ""

@@ -62,7 +62,8 @@ def report_page(report: Report) -> str:
 
 
 def group_page(group: GroupResults, weights: tables.Weights | None = None) -> str:
-    """Return a group's page. It names no other group, so the group may get it. Without `weights`, it has no points."""
+    """Return a group's page. It mentions no other group, so it is safe to hand out. Without `weights`, it shows no
+    points."""
     return document(group.name, _group_heading(group, weights) + group_body(group, anchored_card))
 
 
@@ -90,8 +91,8 @@ def card(
     form: str = "",
     embed: Callable[[str], str] = str,
 ) -> str:
-    """Return a verdict with its cause, its evidence, its picture and its fix. `form` is HTML for its end, and `embed`
-    turns an SVG document into HTML."""
+    """Render a verdict with its cause, evidence, diagram and fix. `form` is HTML to append, and `embed` converts an SVG
+    document to HTML."""
     explanation = _explanation(verdict, report)
     picture = picture_of_verdict(verdict, report) if report else ""
     figure = f"<figure>{embed(picture)}</figure>" if picture else ""
@@ -106,7 +107,7 @@ def card(
 
 def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
     """Return the paragraphs of a card: the teacher's decision, the cause, the failed rules on which this one depends,
-    what the assignment demands, hints, an example and the evidence. Empty ones are left out."""
+    what the assignment requires, hints, an example and the evidence. Empty ones are left out."""
     rule = EVERY_RULE[verdict.rule]
     paragraphs = [
         tag("p", decision_sentence(verdict), "teacher"),
@@ -130,7 +131,7 @@ def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
 
 
 def _is_decided_by_teacher(verdict: AnyVerdict) -> bool:
-    """When the teacher's decision replaces `result`, the check's own result is kept in `checked`."""
+    """When the teacher's decision replaces `result`, the checker's own result is kept in `checked`."""
     return bool(verdict.checked)
 
 
@@ -139,7 +140,7 @@ def _mark(verdict: AnyVerdict) -> str:
 
 
 def anchored_card(verdict: AnyVerdict, report: Report | None) -> str:
-    """Return a card that a link such as `report.html#P23` leads to."""
+    """Return a card that can be linked to, as in `report.html#P23`."""
     return card(verdict, report, attributes=f' id="{verdict.rule}"')
 
 
@@ -195,8 +196,8 @@ def _reading(report: SystemReport | None) -> str:
 
 
 def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
-    """Return the reading as a table, with the rows in doubt first. `correction` returns the HTML with which a person
-    corrects a row."""
+    """Render the reading as a table, uncertain rows first. `correction` returns the HTML control for correcting a
+    row."""
     heads = (_("message or container"), _("example"), _("taken for"), _("to correct it"))
     lines = [
         f'<tr class="basis-{row.basis}">'

@@ -1,8 +1,8 @@
-"""Puts the reading of a group's system into words, for the text report and the pages.
+"""Formats a system's reading for the text and HTML reports.
 
-The reading is the table of what Coreto takes each kind of message for (see `system.reading`). A row has a key such
-as `kinds/client/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` for the field of the logical clock. Its *basis*
-says where its meaning comes from; "shown" means that the traffic has confirmed it.
+The reading is the table of inferred message meanings (see `system.reading`). Each row has a key such as
+`kinds/client/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` (the logical clock's field). Its *basis* is the
+source of its meaning; "shown" means that the traffic confirmed it.
 """
 
 from __future__ import annotations
@@ -74,8 +74,8 @@ def meaning_text(row: ReadingRow, meaning: str) -> str:
 
 
 def offered_line(row: ReadingRow) -> str:
-    """Return the line for the table `[tap]` of `check.toml` that gives a row its present meaning. A comment in the line
-    lists the other meanings that a person may choose."""
+    """Return the `[tap]` line for `check.toml` that sets a row to its current meaning, with a comment listing the
+    alternatives."""
     if not row.choices:
         return ""
     other_choices = ", ".join(printable(choice, NAME_MAX) for choice in row.choices if choice not in ("", row.meaning))
@@ -91,7 +91,8 @@ def how_to_correct() -> str:
 
 
 def reading_lines(report: SystemReport) -> Iterator[str]:
-    """Yield the reading as text. Only rows in doubt get an example and their correcting line; the page has all."""
+    """Yield the reading as text. Only uncertain rows get an example and a correction line; the HTML report has them
+    all."""
     rows = [row for row in report.reading if row.example or row.basis != "shown"]
     if not rows:
         return

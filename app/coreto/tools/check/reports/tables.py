@@ -1,6 +1,6 @@
 """Writes the results of a class: as text, CSV, JSON and JUnit. `folder_` in a name stands for `coreto check folder`.
 
-If the teacher has decided a rule, its verdict has the check's own result in `checked`. So `if verdict.checked` means
+If the teacher has decided a rule, its verdict has the checker's own result in `checked`. So `if verdict.checked` means
 "decided by the teacher"; the tables mark that with `*`.
 """
 
@@ -23,7 +23,7 @@ from coreto.tools.check.rules.catalogue import EVERY_RULE
 from coreto.tools.check.rules.rule import DECIDED, MARKS, RESULTS
 
 SUBJECT_SHARE = 1 / 3
-"""A rule is a subject for a lesson if at least this share of the groups with a verdict on it broke it."""
+"""A rule is worth a lesson if at least this fraction of the groups with a verdict on it failed it."""
 SUBJECT_GROUPS = 2
 """At least this many groups must have broken it, too."""
 NAME_COLUMNS = 24
@@ -43,7 +43,7 @@ class Subject(NamedTuple):
 
 
 def _rule_numbers(**last: int) -> frozenset[str]:
-    """Return the rules up to a last number for each letter: `C=2, R=1` gives C1, C2 and R1."""
+    """Return rule numbers up to the given maximum for each letter: `C=2, R=1` gives C1, C2 and R1."""
     return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
 
 

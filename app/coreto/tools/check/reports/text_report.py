@@ -38,8 +38,8 @@ _COUNTS: dict[Result, str] = {
 
 
 def report_lines(report: Report, journal: str = "", *, is_narrow: bool = False) -> Iterator[str]:
-    """Yield the lines of a report. `journal` is the name of the file with the record of the check.
-    `is_narrow`: the lines will be wrapped, so the part of the assignment stands below a headline, not beside it."""
+    """Yield a report's lines. `journal` names the file holding the checker's record. With `is_narrow`, lines will be
+    wrapped, so the assignment part goes below each headline instead of beside it."""
     if report.error_text:
         yield summary(report)
         yield from (f"{INDENT}{line}" for line in error_lines(report))
@@ -95,15 +95,15 @@ def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "", *, is_
 
 
 def headline(verdict: AnyVerdict) -> str:
-    """Return a rule's `failure_title` if the rule is broken, and else its title. A rule that only the teacher has
-    called wrong keeps its title, because the check has not seen that failure."""
+    """Return a rule's `failure_title` if it failed, otherwise its title. A rule failed only by the teacher keeps its
+    title, because the checker didn't observe that failure."""
     rule = EVERY_RULE[verdict.rule]
     is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
     return _(rule.failure_title if is_broken and rule.failure_title else rule.title)
 
 
 def decision_sentence(verdict: AnyVerdict) -> str:
-    """Return the sentence that marks a result as the teacher's, or an empty string if it is the check's."""
+    """Return the sentence that marks a result as the teacher's, or an empty string if it is the checker's."""
     if verdict.checked is None:
         return ""
     checked = _(RESULTS[verdict.checked])
@@ -142,7 +142,7 @@ def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
 
 
 def time_text(seconds: float) -> str:
-    """Return a time since the start of a system as minutes and seconds."""
+    """Format the time since system startup as minutes and seconds."""
     tenths = max(0, round(seconds * 10))
     return f"{tenths // 600}:{tenths % 600 / 10:04.1f}"
 
@@ -162,7 +162,7 @@ def _stop_lines(report: SystemReport) -> Iterator[str]:
 
 
 def _open_lines(report: Report, *, is_narrow: bool) -> Iterator[str]:
-    """Yield the rules without a verdict. Those that lack it for the same reason share one line."""
+    """Yield the rules without a verdict, one line per reason."""
     for result in ("no verdict", "not reached"):
         verdicts_by_cause: dict[str, list[AnyVerdict]] = {}
         for verdict in report.verdicts:
@@ -242,7 +242,7 @@ def _label(message: ProgramMessage) -> str:
     service = printable(content.service) or "?"
     if message.hop == "proxy":
         return _("publication")
-    # A client, and a server towards the reference, send requests. Otherwise the program under test sends replies.
+    # Clients send requests, as do servers talking to the reference. Otherwise the program under test sends replies.
     is_reply = message.sent == (message.program != "client" and message.hop != "reference")
     return _("reply to {service}", service=service) if is_reply else service
 
