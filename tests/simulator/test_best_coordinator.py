@@ -37,6 +37,14 @@ def test_check_notices_a_bad_coordinator():
         check_choice(0, 3, [Fault("loss", "s3")], Settings(preempt=False))
 
 
+@pytest.mark.nightly("CI tests the comparison with the best coordinator")
+def test_check_notices_a_coordinator_that_is_slower_than_its_predecessor(monkeypatch):
+    monkeypatch.setattr("coreto.simulator.best_coordinator.ObservedRun.measure_wait", lambda _run: 0.4)
+    monkeypatch.setattr("coreto.simulator.best_coordinator._wait_under", lambda *_: 0.2)
+    with pytest.raises(ViolationError, match=r"L7.* but 0.20 s with s3"):
+        check_choice(0, 3, [Fault("disk", "s3")])
+
+
 def test_check_notices_lost_publications(monkeypatch):
     monkeypatch.setattr(ProxyOutage, "before_publishing", lambda _self, _now: None)
     with pytest.raises(ViolationError, match="L8"):
