@@ -37,7 +37,7 @@ def main() -> int:
     peak = 0.0
     with shown_cluster() as cluster, chromium() as browser:
         lines = _record(cluster, options.record)
-        frames = [line for line in lines if FRAME_NUMBER.match(line)]
+        frames = [line for line in lines if FRAME_NUMBER.search(line)]
         steps = {
             UNIX_TIME: options.record,
             LOG_INDEX: options.record * MESSAGES_PER_SECOND,
