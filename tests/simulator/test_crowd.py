@@ -27,6 +27,18 @@ def test_lasting_overload_causes_no_handover(seed, level):
     assert run.changes == 0
 
 
+def test_class_can_read_while_every_disk_is_slower_than_the_queue_limit():
+    run = Crowd(0, 3)
+    for name in run.cluster.servers:
+        run.cluster.slow_down(name, "disk", 0.95)
+    run.write(4)
+    first = len(run.client.operations)
+    for _ in range(100):
+        run.client.ask("history", {"channel": "sala", "level": "local"})
+    run.write(5)
+    assert {read.code for read in run.client.operations[first : first + 100]} == {"ok"}
+
+
 def test_check_fails_if_a_turn_answers_every_read(monkeypatch):
     monkeypatch.setattr(read_queue, "SLICE_SECONDS_MIN", math.inf)
     with pytest.raises(ViolationError, match=r"L9.*changes the coordinator"):

@@ -228,7 +228,7 @@ class Node:
         gap = now - self._woke_at
         self._woke_at = now
         self.fitness_monitor.own_delays.on_wake(gap)
-        self.requests.read_queue.begin_turn(now, gap)
+        self.requests.read_queue.begin_turn(now, gap, self.fitness_monitor.own_delays.sync_seconds)
         if gap > self.settings.suspect_min * SUSPENSION_SHARE:
             self.election.extend_timers(gap)
             if self.replica.coordinator_state is not None:

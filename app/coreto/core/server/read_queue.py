@@ -25,6 +25,8 @@ SLICE_SECONDS_MIN = 0.001
 SLICE_SECONDS_MAX = 0.01
 READ_SHARE = 0.1
 """A slice is this share of the time since the previous one, so that a flood of writes can't starve reads."""
+SLOW_DISK_SLICE_MAX = 0.05
+"""With a slow disk, the next turn may be a whole sync away, so a slice is at least `READ_SHARE` of one, up to this."""
 PAUSE_SECONDS_MAX = 0.1
 
 
@@ -50,15 +52,18 @@ class ReadQueue:
     def remove(self, request: PendingRequest) -> None:
         self._queue.remove(_path_of(request), request)
 
-    def begin_turn(self, now: float, gap: float) -> None:
-        """Start a new slice. `gap`: the seconds since the previous turn began."""
-        if not self._queue.size:
-            self._seconds_left = SLICE_SECONDS_MIN
-            return
-        if self._seconds_left < 0:
-            self._paused_until = now + min(-self._seconds_left, PAUSE_SECONDS_MAX)
-        earned_seconds = max(self._seconds_left, 0.0) + READ_SHARE * gap
-        self._seconds_left = min(max(earned_seconds, SLICE_SECONDS_MIN), SLICE_SECONDS_MAX)
+    def begin_turn(self, now: float, gap: float, sync_seconds: float) -> None:
+        """Start a new slice. `gap`: the time since the previous turn began. `sync_seconds`: a typical sync."""
+        seconds = SLICE_SECONDS_MIN
+        if self._queue.size:
+            overrun = -self._seconds_left
+            if overrun > sync_seconds:  # otherwise the writes would hardly gain anything
+                self._paused_until = now + min(overrun, PAUSE_SECONDS_MAX)
+            earned_seconds = max(self._seconds_left, 0.0) + READ_SHARE * gap
+            seconds = max(seconds, min(earned_seconds, SLICE_SECONDS_MAX))
+        if READ_SHARE * sync_seconds > seconds:
+            seconds = min(READ_SHARE * sync_seconds, SLOW_DISK_SLICE_MAX)
+        self._seconds_left = seconds
 
     def take_slice(self, now: float, *, has_writes: bool) -> Iterator[PendingRequest]:
         """Yield the reads for this turn. The caller must answer each one before taking the next."""
