@@ -24,16 +24,25 @@ class FairQueue(Generic[Item]):
         self._branches: OrderedDict[Hashable, FairQueue[Item]] = OrderedDict()
         """The non-empty subtrees, starting with the one whose turn is next."""
         self._items: deque[Item] = deque()
+        self._items_path: Path = ()
+        """A node branches only once it has items with different paths, which keeps a lone request cheap."""
 
     def add(self, path: Path, item: Item) -> None:
-        node = self
-        for name in path:
-            node.size += 1
-            if name not in node._branches:
-                node._branches[name] = FairQueue(name)
-            node = node._branches[name]
-        node.size += 1
-        node._items.append(item)
+        if self._items and path != self._items_path:
+            while self._items:
+                self._add_to_branch(self._items_path, self._items.popleft())
+        if self._branches:
+            self._add_to_branch(path, item)
+        else:
+            self._items_path = path
+            self._items.append(item)
+        self.size += 1
+
+    def _add_to_branch(self, path: Path, item: Item) -> None:
+        name = path[0]
+        if name not in self._branches:
+            self._branches[name] = FairQueue(name)
+        self._branches[name].add(path[1:], item)
 
     def pop(self) -> Item:
         """Remove the oldest item of the sender whose turn it is."""
@@ -47,7 +56,7 @@ class FairQueue(Generic[Item]):
 
     def remove(self, path: Path, item: Item) -> None:
         self.size -= 1
-        if not path:
+        if not self._branches:
             self._items.remove(item)
             return
         branch = self._branches[path[0]]
