@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 
 from coreto.exercises.student_code.caches import private_functools
 from coreto.exercises.student_code.chance import LazyRandom, private_random, private_uuid
+from coreto.exercises.student_code.fast_dataclasses import private_dataclasses
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.queues import private_queue
 from coreto.texts import N_, _
@@ -96,6 +97,7 @@ def import_function(
 ) -> Callable[..., object]:
     """Return the `__import__` for everything but the solution's helpers."""
     private_modules = {
+        "dataclasses": cache(private_dataclasses),
         "functools": cache(lambda: private_functools(monitor)),
         "queue": cache(lambda: private_queue(monitor)),
         "random": cache(lambda: private_random(generator)),
@@ -113,7 +115,9 @@ def import_function(
         # Python's own C code also imports through this function, while her code is running. It passes a list as
         # `fromlist`, which an `import` statement never does. Such an import gets the real module.
         is_for_python = isinstance(fromlist, list)
-        if package == name and name in private_modules and not is_for_python:
+        # A postponed annotation such as `dataclasses.InitVar[int]` works only if that name is the real module.
+        needs_real_module = is_for_python or (name == "dataclasses" and not fromlist)
+        if package == name and name in private_modules and not needs_real_module:
             return private_modules[name]()
         if is_for_python or package in STANDARD_MODULES or package == "coreto":
             return __import__(name, globals, locals, fromlist, level)
