@@ -1,6 +1,6 @@
 """The exercises: a student writes a distributed algorithm, and Coreto searches for its bugs (docs/en/exercises).
 
-In this package, *learner* means that student, not a non-voting server. Read in this order:
+Read in this order:
 
 1. `node`: the class that the student extends. `student_code` loads and calls the subclass.
 2. `catalogue`: the built-in exercises, each with its levels and one of the `judges`. `tasks` loads a teacher's own.

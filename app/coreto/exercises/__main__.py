@@ -1,4 +1,4 @@
-"""The entry point of a child process that runs a learner's code (`worker`). Users start `coreto simulate FILE`."""
+"""The entry point of a child process that runs a student's code (`worker`). Users start `coreto simulate FILE`."""
 
 from coreto.exercises.workers.worker import main
 

@@ -1,17 +1,17 @@
 """The exercises and their levels. An exercise has only the levels that its algorithm promises to survive.
 
-A level is tested with many seeds. Each seed gives these runs, as far as the level has them, in this order:
+A level is tested with many seeds. Each seed produces these runs in order, if the level has them:
 
 1. One *blind* run, with faults at random times (`schedule`).
 2. *Aimed* runs, whose faults wait until a node does something, such as winning an election (`strikes`).
-3. *Brief* runs: aimed runs that follow a hand-made plan against a rare bug (`brief_runs`).
-4. *Occasional* runs: further hand-made plans, most of which only some seeds have.
+3. *Brief* runs: aimed runs that follow a scripted plan to find a rare bug (`brief_runs`).
+4. *Occasional* runs: more scripted plans, most of them only on some seeds.
 5. *Outages*: the blind run again, with a long partition, a long loss or a lost minority (`outages`).
 6. *Short* runs, which search message orders until their step budget is spent (`short_runs`).
 7. In a level with short runs: runs that are timed by the solution's start-up (`start_up_runs`).
 
-A *source* is a function that draws faults, or a whole run, from a random generator. A *strike* is a group of faults in
-an aimed run, with the moment for which they wait. A `Harm` is a kind of fault. Levels are numbered from 1.
+A *source* is a function that generates random faults or a whole run. A *strike* is a group of faults in an aimed run,
+plus the event that triggers them. A `Harm` is a kind of fault. Levels are numbered from 1.
 """
 
 from __future__ import annotations
@@ -101,8 +101,8 @@ _HARMS_BY_SOURCE: dict[FaultSource, tuple[Harm, ...]] = {
 
 
 class OccasionalRun(NamedTuple):
-    """A run that only one seed in `period` has, because it is costly or finds its bugs soon. With a period of 10, these
-    are the seeds 9, 19, 29 …"""
+    """A run included in one of every `period` seeds, because it is slow or finds its bugs quickly. A period of 10
+    selects seeds 9, 19, 29 …"""
 
     source: BriefRunSource
     period: int
@@ -122,26 +122,26 @@ class Outage(NamedTuple):
 
 
 class Level(NamedTuple):
-    """The faults that the nodes must survive. A source that is listed twice is drawn twice as often."""
+    """The faults that the nodes must survive. A source listed twice is picked twice as often."""
 
     title: str
     fault_sources: tuple[FaultSource, ...] = ()
     has_permanent_crashes: bool = False
     """Whether nodes may stay down."""
     brief_runs: tuple[BriefRunSource, ...] = ()
-    """They follow the other runs of each seed."""
+    """These run after each seed's other runs."""
     occasional_runs: tuple[OccasionalRun, ...] = ()
-    """Add new runs at the end of these. The aimed runs of a seed share one random generator, so a run in an earlier
-    place would change what the later ones draw, and a seed would not repeat a failure of an earlier release."""
+    """Append new runs at the end. A seed's aimed runs share one random generator, so inserting a run would change the
+    later ones, and seeds printed by earlier releases would stop reproducing their failures."""
     fault_names: tuple[str, ...] = ()
-    """The faults as an exercise file has named them."""
+    """The fault names given in the exercise file."""
     cluster: Cluster = DEFAULT_CLUSTER
     outages: tuple[Outage, ...] = ()
     has_short_runs: bool = False
 
     @property
     def harms(self) -> list[Harm]:
-        """The kinds of faults that an aimed run may use: those that the level's blind run has too."""
+        """The fault types that an aimed run may use: the same as in the level's blind run."""
         harms = [Harm.KILL] if self.has_permanent_crashes else []
         for source, source_harms in _HARMS_BY_SOURCE.items():
             if source in self.fault_sources:
@@ -150,7 +150,7 @@ class Level(NamedTuple):
 
 
 class Exercise(NamedTuple):
-    """An exercise. Each of ours has a chapter and a starter file in docs/en/exercises and docs/pt/exercises."""
+    """An exercise. Each built-in one has a chapter and a starter file in docs/en/exercises and docs/pt/exercises."""
 
     name: str
     title: str
@@ -161,10 +161,10 @@ class Exercise(NamedTuple):
     blind_spot: str = ""
     """A warning about bugs that the judge often misses. It is printed when a solution passes."""
     aimed_runs: tuple[tuple[StrikeSource, ...], ...] = ((), (draw_strikes,), (draw_strikes,))
-    """For each level, one source for each aimed run of a seed. Keep them so few that testing a whole exercise takes at
-    most 14 s of processor time. Further levels are like the last."""
+    """Per level, one source for each of a seed's aimed runs. Keep the lists short enough to test a whole exercise in 14
+    s of CPU time. Any further levels reuse the last entry."""
     text: str = ""
-    """The task of a teacher's own exercise. Ours have theirs in their starters."""
+    """The problem statement of a teacher's exercise. Built-in exercises keep theirs in the starter file."""
 
     @property
     def is_ours(self) -> bool:
@@ -173,7 +173,8 @@ class Exercise(NamedTuple):
 
     @property
     def file_name(self) -> str:
-        """The name of the starter. A teacher's file is often named after its exercise, so her starter is not."""
+        """The starter's file name. For a teacher's task it differs from the exercise name, which the task file often
+        uses."""
         return self.name.replace("-", "_") + (".py" if self.is_ours else "_node.py")
 
     def level_numbers(self, only: int | None = None) -> range:
@@ -194,7 +195,7 @@ class Exercise(NamedTuple):
         return _("level {number} of {count}, {title}", number=level_number, count=len(self.levels), title=title)
 
     def runs_per_seed(self, level_number: int) -> int:
-        """Return how many runs every seed has, without the occasional ones."""
+        """Return how many runs every seed has, excluding the occasional ones."""
         # The 1 is the blind run.
         return 1 + len(self._aimed_sources(level_number)) + len(self.levels[level_number - 1].brief_runs)
 
@@ -206,7 +207,7 @@ class Exercise(NamedTuple):
         return len(seeds) * self.runs_per_seed(level_number) + occasional_count
 
     def draw_schedules(self, level_number: int, seed: int) -> list[Schedule]:
-        """Return all runs of one seed but the short ones, in the order in which the search tries them."""
+        """Return a seed's runs in search order, excluding the short runs."""
         schedules = []
         level = self.levels[level_number - 1]
         # If the exercise has clients that post texts, a strike may also hand a node a new one (`REQUEST`).
@@ -284,7 +285,7 @@ def unknown_exercise_sentence(name: str) -> str:
 
 
 def level_with(title: str, faults: Collection[str], cluster: Cluster = DEFAULT_CLUSTER) -> Level:
-    """Return a level that has these of the `FAULT_NAMES`, and no other fault."""
+    """Return a level with exactly these faults from `FAULT_NAMES`."""
     names = tuple(name for name in FAULT_NAMES if name in faults)
     sources = [source for name in names for source in _SOURCES_BY_FAULT[name]]
     if "restarts" in faults and "losses" in faults:
@@ -311,7 +312,7 @@ def level_with(title: str, faults: Collection[str], cluster: Cluster = DEFAULT_C
 _BAD_LINKS = (losses, delays, duplicates)
 _PERFECT = Level(N_("a perfect network"))
 _LOSSES = Level(N_("delays, losses and duplicates"), _BAD_LINKS)
-# `draw_tears` and the `draw_torn_…` sources crash a node between two of its calls of `store`.
+# `draw_tears` and the `draw_torn_…` sources crash a node between two `store` calls.
 _TEARS = OccasionalRun(draw_tears, 10)
 _RESTARTS = Level(
     N_("crashes and restarts"),

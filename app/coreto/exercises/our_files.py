@@ -1,4 +1,4 @@
-"""Recognizes a file that is one of Coreto's own, even with other comments, docstrings or layout.
+"""Recognizes Coreto's own files, even with different comments, docstrings or layout.
 
 Each exercise has a *starter*, the unfinished file that `coreto learn` writes, and a *worked solution* in the manual.
 When a teacher judges a class, the table says if a student has handed in one of these unchanged.
@@ -15,7 +15,7 @@ from enum import Enum, auto
 from coreto.exercises.catalogue import EXERCISES
 
 FORMER_SOLUTIONS = ("944f6f4c8b935c7f",)
-"""Fingerprints of worked solutions that only older manuals have: that of the replicated chat up to release 0.7."""
+"""Fingerprints of worked solutions found only in older manuals: the replicated chat up to release 0.7."""
 
 
 class OurFile(Enum):
@@ -40,7 +40,7 @@ class OurFiles:
 
 
 def fingerprint(source: str) -> str | None:
-    """Return a digest of the code, or None if Python cannot read it."""
+    """Return a digest of the code, or None if Python cannot parse it."""
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(source)

@@ -1,8 +1,8 @@
-"""Looks for a run in which the learner's solution of an exercise fails.
+"""Searches for a run in which the student's solution fails.
 
-Each seed gives one or more *schedules*, plans of faults and requests (see `catalogue`), and each is simulated. The
-first that fails is shrunk, and then run once more with everything recorded that its diagram needs. More seeds may be
-tried after that, because another failure may be shorter to read.
+Each seed produces one or more *schedules*, plans of faults and requests (see `catalogue`), and each is simulated. The
+first that fails is shrunk, and then rerun to record everything that its diagram needs. More seeds may be tried after
+that, because another failure may be shorter to read.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 REPEATED_SEEDS = 2
-"""The first seeds of each level run twice, to see whether the solution is repeatable."""
+"""The first seeds of each level run twice, to check that the solution is deterministic."""
 COUNTED_SEEDS, COUNTED_SECONDS = range(10), 2.0
 """`count_messages` uses these seeds of level 1, and counts until this many seconds after the last request. No run ends
 sooner, so all solutions are counted over the same time."""
@@ -38,7 +38,7 @@ SeedResult = tuple[int, FailedRun | None]
 
 
 def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -> Exercise:
-    """Return the exercise of the teacher's file, or else the one that the solution's class names."""
+    """Return the exercise from the teacher's file, or else the one named by the solution's class."""
     name = getattr(solution.node_class, "exercise", None)
     if exercise_file is not None:
         exercise = load_exercise(exercise_file)
@@ -59,11 +59,11 @@ def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -
 
 
 def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
-    """Read the results of the seeds in their order, until a failure is short enough."""
+    """Read the results in seed order until a failure is short enough."""
     failed_runs: list[FailedRun] = []
     for seed, failed_run in results:
         if failed_run is not None:
-            # A run without steps has ended its whole process, for example by a crash of Python. Try no more seeds.
+            # A run without steps killed its whole process, for example by crashing Python. Don't try more seeds.
             if not failed_run.run.steps:
                 return min(failed_runs, key=length_of, default=failed_run)
             failed_runs.append(failed_run)
@@ -73,7 +73,7 @@ def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
 
 
 class Search:
-    """Tests one solution in this process; `WorkerPool` does so in others, for a file that needs limits.
+    """Tests one solution in this process; `WorkerPool` uses child processes, for a file that needs limits.
 
     Its methods raise `FailureError` if the nodes share state, a run cannot be repeated, or the exercise has a mistake.
     """
@@ -116,7 +116,7 @@ class Search:
         return shortest_failure(map(test, seeds))
 
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
-        """Run the schedules of one seed, and shrink the first that fails. The result depends on no other seed.
+        """Run the schedules of one seed, and shrink the first that fails. The result is independent of other seeds.
 
         A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
         """
@@ -184,7 +184,7 @@ class Search:
         self._run(schedule)
 
     def replay(self, failure: Failure, schedule: Schedule, call_count: int) -> FailedRun | None:
-        """Repeat a run that met a limit in another process. The handler that met it is not called."""
+        """Replay a run that hit a limit in another process, without calling the handler that hit it."""
         self.solution.monitor.stop_at = (call_count, failure)
         try:
             return self.inspect(schedule)
@@ -229,7 +229,7 @@ class Search:
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None
-        # The passed lines are needed to find a loop (`repetition`), and to sum up the failure (`story`).
+        # The executed lines are needed to find a loop (`repetition`), and to summarize the failure (`story`).
         needs_lines = run.failure.is_from_judge or run.failure.rule == FLOOD
         shrunk = shrink(schedule, run.failure, self._run, len(run.steps), self.exercise.judge)
         failed_run = self.inspect(shrunk, is_traced=needs_lines)

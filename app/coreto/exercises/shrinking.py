@@ -1,4 +1,4 @@
-"""Simplifies a failed run, so that the learner sees only what her bug needs.
+"""Simplifies a failed run, so that the student sees only what it takes to trigger the bug.
 
 `shrink` removes nodes, faults and requests from a schedule, as long as the run still fails in the same way.
 `has_searched_enough` decides whether further seeds are worth trying for a shorter failure.
@@ -92,7 +92,7 @@ def has_searched_enough(failed_runs: list[FailedRun], seed: int) -> bool:
 
 
 def _simpler_schedules(schedule: Schedule, judge: type[Judge], failure: Failure) -> Iterator[Schedule]:
-    """Yield schedules with less in them. Within each kind, those that remove the most come first."""
+    """Yield smaller schedules. Within each kind, the biggest reductions come first."""
     if smaller_counts := [count for count in schedule.cluster.node_counts if count < schedule.node_count]:
         if schedule.node_count > SMALL_CLUSTER_MAX:
             yield _with_fewer_nodes(schedule, min(smaller_counts), judge)
@@ -138,7 +138,7 @@ def _simpler_strikes(strike: Strike) -> Iterator[Strike]:
 
 
 def _slices(length: int) -> Iterator[tuple[int, int]]:
-    """Yield the bounds of the whole, of its halves, of its quarters, and so on; the later parts first."""
+    """Yield the bounds of the whole range, then its halves, its quarters and so on, later parts first."""
     size = length
     while size > 0:
         for stop in range(length, 0, -size):

@@ -106,7 +106,7 @@ class SourceMap:
         return main_source if file_name == self.main_file else self.helpers[self._module_names[file_name]].source
 
     def line_of_error(self, error: BaseException) -> int | None:
-        """Return the program's innermost line that an exception has passed."""
+        """Return the program's innermost line in an exception's traceback."""
         places = [(frame.f_code.co_filename, number) for frame, number in traceback.walk_tb(error.__traceback__)]
         return next((self.line(file, number) for file, number in reversed(places) if number and file in self), None)
 

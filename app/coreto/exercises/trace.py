@@ -1,8 +1,9 @@
 """The record of one simulated run of an exercise: its steps, what the nodes did in each, and the failure that ended it.
 
-A *step* is one call of a handler in the learner's code, or one fault. The *actions* of a step are the handler's calls
-of `send`, `set_timer`, `cancel_timer`, `store` and `report`. Two details are slow to record, so only the run that is
-shown to her needs them: an *inspected* run has the node's state after each step, and a *traced* run the lines passed.
+A *step* is one handler call in the student's code, or one fault. The *actions* of a step are the handler's calls to
+`send`, `set_timer`, `cancel_timer`, `store` and `report`. Two details are slow to record, so only the run that is
+displayed needs them: an *inspected* run has the node's state after each step, and a *traced* run has the executed
+lines.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from coreto.exercises.source_map import (
 
 @dataclass(slots=True)
 class Send:
-    """A call of `Node.send`. In every action, `line` is the line of the call (see `source_map`)."""
+    """A call to `Node.send`. In every action, `line` is the line of the call (see `source_map`)."""
 
     line: int
     receiver: int
@@ -28,9 +29,9 @@ class Send:
     is_lost: bool = False
     is_duplicated: bool = False
     is_cut_off: bool = False
-    """Whether a partition that began later has lost the message, or its duplicate, on its way."""
+    """Whether a later partition dropped the message or its duplicate in flight."""
     is_lost_in_crash: bool = False
-    """The same, for a crash of the sender."""
+    """Whether the sender's crash dropped the message or its duplicate in flight."""
 
     @property
     def never_arrives(self) -> bool:
@@ -39,7 +40,7 @@ class Send:
 
 @dataclass(slots=True)
 class SetTimer:
-    """A call of `Node.set_timer`. A timer's `name` is written as in her code, so a string has its quotes."""
+    """A call to `Node.set_timer`. A timer's `name` is written as in source code, so a string includes its quotes."""
 
     line: int
     name: str
@@ -48,7 +49,7 @@ class SetTimer:
 
 @dataclass(slots=True)
 class CancelTimer:
-    """A call of `Node.cancel_timer`."""
+    """A call to `Node.cancel_timer`."""
 
     line: int
     name: str
@@ -57,7 +58,7 @@ class CancelTimer:
 
 @dataclass(slots=True)
 class Store:
-    """A call of `Node.store`."""
+    """A call to `Node.store`."""
 
     line: int
     names: list[str]
@@ -66,7 +67,7 @@ class Store:
 
 @dataclass(slots=True)
 class Report:
-    """A call of `Node.report`."""
+    """A call to `Node.report`."""
 
     line: int
     result: dict[str, Any]
@@ -76,7 +77,7 @@ Action = Send | SetTimer | CancelTimer | Store | Report
 
 
 class Poll(dict[str, Any]):
-    """A request with which a judge only reads a node's state, at every tick."""
+    """A read-only request that a judge sends on every tick to check a node's state."""
 
 
 class StepKind(Enum):
@@ -93,7 +94,7 @@ class StepKind(Enum):
 
 FAULT_KINDS = (StepKind.CRASH, StepKind.RESTART, StepKind.NETWORK)
 FLOOD = "flood"
-"""The `Failure.rule` of a run whose traffic grows without end."""
+"""The `Failure.rule` of a run whose traffic grows without bound."""
 TOO_MANY_REPORTS = "too-many-reports"
 
 
@@ -108,20 +109,20 @@ class NodeState(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Step:
-    """One call of a handler, or one fault."""
+    """One handler call, or one fault."""
 
     time: float
     kind: StepKind
     node: int
-    """0 for a fault of the network."""
+    """0 for a network fault."""
     subject: Any = None
     """What the step is about, by `kind`:
 
-        MESSAGE   the `Send` that arrived
-        TIMER     the timer's name
-        REQUEST   the client's request, a dict
-        NETWORK   the `LinkFault` or `Partition`
-        CRASH     the `Store` before which the crash cut a handler off, or None
+    MESSAGE   the `Send` that arrived
+    TIMER     the timer's name
+    REQUEST   the client's request, a dict
+    NETWORK   the `LinkFault` or `Partition`
+    CRASH     the `Store` that the crash prevented, or None
     """
     cause: Step | None = None
     """The step that sent the message, or set the timer."""
@@ -129,9 +130,9 @@ class Step:
     state: NodeState | None = None
     """The node after the step. Only an inspected run records it, because that is slow."""
     lines: tuple[int, ...] = ()
-    """The lines of her file that the handler passed, each once and in order. Only a traced run records them."""
+    """The solution's lines that the handler executed, in order and without repeats. Only a traced run records them."""
     callers: dict[int, set[int]] | None = None
-    """For each of `lines` that is in a function which her own code has called: the lines of those calls."""
+    """Maps each of `lines` to the solution lines that called its function, if any."""
 
     @property
     def line_ranges(self) -> str:
@@ -144,7 +145,7 @@ class Step:
 
     @property
     def text(self) -> str | None:
-        """In our exercises: the text that a client has posted in this step, if any."""
+        """In a built-in exercise, the text that a client posted in this step, if any."""
         return self.subject.get("text") if self.kind is StepKind.REQUEST else None
 
 
@@ -157,21 +158,21 @@ class Failure(NamedTuple):
     evidence: tuple[Step, ...] = ()
     """The steps that the sentence is about."""
     line: int | None = None
-    """The line in the learner's file, if one is to blame."""
+    """The line in the solution, if one is to blame."""
     is_late: bool = False
-    """Whether a goal was not met in time (liveness). Otherwise something wrong has happened (safety)."""
+    """Whether a goal was not met in time (liveness). Otherwise something forbidden happened (safety)."""
     texts: tuple[str, ...] = ()
-    """The chat messages that the sentence is about: one that was lost or doubled, and perhaps one that took its
+    """The chat messages that the sentence is about: one that was lost or duplicated, and perhaps one that took its
     place."""
     reports: tuple[Report | Send | None, ...] = ()
-    """For each step of the evidence: the report or message that is meant, or None for the step itself. If this is
-    empty, each step's last report is meant."""
+    """For each evidence step, the report or message in question, or None for the step itself. If empty, each step's
+    last report is used."""
     needs_all_requests: bool = False
     """Set for a failure about traffic: with fewer requests, even a correct solution may exceed a per-request budget."""
 
     @property
     def is_from_judge(self) -> bool:
-        """False for a flood, and for a failure in one line of her code, such as an exception."""
+        """False for a flood, and for a failure in one line of the solution, such as an exception."""
         return self.line is None and self.rule != FLOOD
 
 
@@ -196,9 +197,9 @@ class FailureError(Exception):
 
 
 class Misuse(BaseException):
-    """Raised inside the learner's code if it does what a node cannot do, such as sending to a node that does not exist.
+    """Raised inside the student's code on a forbidden action, such as sending to a node that does not exist.
 
-    It is a `BaseException`, so that her `except Exception` does not catch it.
+    It is a `BaseException`, so that `except Exception` does not catch it.
     """
 
     def __init__(self, rule: str, sentence: str) -> None:

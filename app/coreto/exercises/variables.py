@@ -1,4 +1,4 @@
-"""Writes the variables of a learner's node as text, for the diagram of a failed run."""
+"""Formats a node's variables for the diagram of a failed run."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from coreto.exercises.node import Node
 DEPTH_MAX = 5
 """Deeper values are left out; an object may contain itself."""
 ITEMS_MAX = 50
-"""Maximum items that are shown of one collection."""
+"""Maximum items shown per collection."""
 OUTER_ITEMS_MAX = 250
 """The same for the outermost collection. It is often a log, which changes at its end."""
 
 
 def variables_of(node: Node) -> dict[str, str]:
-    """Return the variables that the learner's code has created in a node."""
+    """Return the variables that the student's code has created in a node."""
     return {name: _describe_variable(value) for name, value in vars(node).items() if name not in Node.__annotations__}
 
 
@@ -30,7 +30,7 @@ def _describe_variable(value: object) -> str:
 
 
 def describe(value: object, depth: int = 0) -> str:
-    """Return a value much as Python writes it, but the same in every run, and without calling the learner's code."""
+    """Format a value much like `repr`, but deterministically and without calling the student's code."""
     if type(value) is str:  # the most common values first: a diagram describes millions
         return encode_basestring(value)
     if value is None or (type(value) is int and value.bit_length() <= 64):

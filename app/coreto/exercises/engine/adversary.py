@@ -3,16 +3,16 @@
 A run is *aimed* if its faults react to what the nodes do, instead of having fixed times. Its plan (see `strikes`) is a
 list of *strikes*. Each waits for a *cue*, such as "a node has reported something new", and then makes its *moves*
 (faults or requests) around the *actor*, the node that gave the cue. The actor's *partner* is the node whose message it
-has just received. A *reflex* is a strike that comes at the n-th cue of its kind (its `occurrence`), outside the order
-of the list. A strike's `rotation` is a random number that chooses among equally good nodes, messages or stores.
+has just received. A *reflex* is a strike that fires on the n-th cue of its kind (its `occurrence`), regardless of list
+order. A strike's `rotation` is a random number that chooses among equally good nodes, messages or stores.
 
-The adversary makes only the kinds of faults that a schedule with fixed times has too. It only chooses better moments.
-For each call of a handler, the simulation does this:
+The adversary injects the same fault types as a fixed-time schedule; it just times them better. For each handler call,
+the simulation does this:
 
 1. It runs the handler. The handler's messages have not left the node yet.
-2. It calls `aim`. If the handler gave a cue, faults of the network begin here, so they affect those messages.
+2. It calls `aim`. If the handler gave a cue, network faults begin here, so they affect those messages.
 3. It sends the messages, and records the step.
-4. It calls `follow_up`, which makes the crashes and requests. These are steps of their own, after the handler's.
+4. It calls `follow_up`, which performs the crashes and requests as separate steps, after the handler's.
 """
 
 from __future__ import annotations
@@ -51,19 +51,19 @@ from coreto.exercises.trace import Send, Step, StepKind
 from coreto.simulator.virtual_time import Scheduler
 
 PATIENCE_MIN, PATIENCE_MAX = 1.5, 5.0
-"""A strike waits for its cue for twice the longest timer that any node has set, but within these limits, in seconds.
-Then it strikes without a cue."""
+"""A strike waits for its cue for twice the longest timer set so far, clamped to this range in seconds. After that, it
+fires anyway."""
 REFLEX_SECONDS = 0.25
-"""Reflexes go on for at least this long after the last strike."""
+"""Reflexes stay active for at least this long after the last strike."""
 ANSWER_SECONDS = LATENCY_MAX + 0.01
-"""Within this time, the receivers of a message have sent their answers."""
+"""Enough time for a message's receivers to send their replies."""
 
 _AFTER_RESTART = QUICK_DOWNTIME + 0.01
 """A held or replayed message should arrive this long after a strike, when a briefly crashed node is up again."""
 
 
 class World(Protocol):
-    """What the adversary uses of the simulation."""
+    """The parts of the simulation that the adversary uses."""
 
     scheduler: Scheduler
     network: Network
@@ -84,12 +84,12 @@ class World(Protocol):
         """Undo the end of the running handler, from one of its stores other than the first."""
 
     def post(self, request: Request) -> None:
-        """Give a node a client's request."""
+        """Deliver a client request to a node."""
 
 
 @dataclass(eq=False)
 class _OpenFault:
-    """A fault that has begun, and whose end depends on later strikes."""
+    """An active fault whose end depends on later strikes."""
 
     last_strike: int
     """The number of the strike that ends it."""
@@ -113,14 +113,14 @@ class Adversary:
         self._cue_counts: Counter[Cue] = Counter()
         self._cue_finder = CueFinder()
         self._strike_count = 0
-        """How many of `_strikes` were made, and so the index of the next one."""
+        """The number of `_strikes` fired so far, which is also the index of the next one."""
         self._last_strike_time = 0.0
         self._open_faults: list[_OpenFault] = []
         self._follow_ups: list[Callable[[], None]] = []
         """What `follow_up` must do once the running step is recorded."""
         self._killed_nodes: set[int] = set()
         self._last_arrival = 0.0
-        """The time by which all messages that the adversary has delayed or copied have arrived."""
+        """When the last message that the adversary delayed or duplicated will arrive."""
 
     def aim(self, step: Step) -> bool:
         """Strike if the step gives the cue. Return whether it did."""
@@ -149,7 +149,7 @@ class Adversary:
         now = self._scheduler.now
         if self._strike_count < len(self._strikes):
             patience = min(max(2 * self._world.longest_timer, PATIENCE_MIN), PATIENCE_MAX)
-            # No handler gives the cue `GOAL`: the nodes meet the judge's goal.
+            # The `GOAL` cue comes from the nodes meeting the judge's goal, not from a handler.
             if self._strikes[self._strike_count].cue is Cue.GOAL:
                 self._wait_for_goal()
             elif now >= self._last_strike_time + patience:
@@ -176,7 +176,7 @@ class Adversary:
     def _is_cue(self, strike: Strike, cues: list[Cue], step: Step) -> bool:
         if strike.cue not in cues or step.time <= self._last_strike_time + strike.pause:
             return False
-        # A node that is cut off keeps retrying, but reaches nobody, so a strike at it would be wasted. Only its news
+        # A node that is cut off keeps retrying, but reaches nobody, so striking it would be wasted. Only its news
         # counts as a cue.
         return strike.cue is Cue.NEWS or not any(step.node in fault.cut_off_nodes for fault in self._open_faults)
 
@@ -223,7 +223,7 @@ class Adversary:
         start = rotation % len(others) if others else 0
         others = ([] if partner is None else [partner]) + others[start:] + others[:start]
         # With an odd number of nodes, `(n - 1) // 2` and `n // 2` are equal. Of four nodes, `MINORITY` takes two, the
-        # most that are no majority. `BYSTANDERS` takes one, so that the rest still are a majority.
+        # most that fall short of a majority. `BYSTANDERS` takes one, so that the rest still form a majority.
         minority_size = (len(self._nodes) - 1) // 2
         return {
             Victims.PARTNER: others[:1],
@@ -250,7 +250,7 @@ class Adversary:
     def _cut(self, victims: list[int], move: Move) -> None:
         now = self._scheduler.now
         # The last two arguments of a `LinkFault` are its sender and its receiver; None stands for every node. `MUTE`
-        # loses what a victim sends, `DEAFEN` what is sent to it, and `ISOLATE` both.
+        # drops what a victim sends, `DEAFEN` what is sent to it, and `ISOLATE` both.
         faults: list[Partition | LinkFault] = []
         if move.harm is Harm.PARTITION:
             faults.append(Partition(now, PARTITION_SECONDS_MAX, frozenset(victims)))
@@ -277,13 +277,13 @@ class Adversary:
         self._open(move, 0.0, DELAY_MAX, release)
 
     def _omit(self, actor: int, victims: list[int]) -> None:
-        """Lose the messages that the actor sends to the victims in this handler."""
+        """Drop the messages that the actor sends to the victims in this handler."""
         receivers = [None] if len(victims) == len(self._nodes) - 1 else victims  # None: all receivers
         for receiver in receivers:
             self._begin(LinkFault(self._scheduler.now, INSTANT, LinkEffect.LOSE, actor, receiver))
 
     def _scatter(self, actor: int, random: Random) -> None:
-        """Lose, delay or deliver this handler's messages, with a separate draw for each receiver."""
+        """Drop, delay or deliver this handler's messages, choosing separately for each receiver."""
         for receiver in self._nodes:
             effect = random.choice((None, None, LinkEffect.LOSE, LinkEffect.DELAY, LinkEffect.DELAY))
             delay = round(random.uniform(DELAY_MIN, DELAY_MAX), 2) if effect is LinkEffect.DELAY else 0.0
@@ -298,10 +298,10 @@ class Adversary:
         self._last_arrival = max(self._last_arrival, fault.end)
 
     def _replay(self, node: int, rotation: int) -> None:
-        """Deliver one of the messages that this node has received once more.
+        """Redeliver a message that this node has already received.
 
-        The record must show an ordinary fault, so a duplication is inserted at the past time at which the message was
-        sent. That contradicts nothing that has happened since, because the copy would still be on its way.
+        The record must show an ordinary fault, so a duplication is backdated to when the message was sent. That
+        contradicts nothing that has happened since, because the copy would still be in flight.
         """
         arrivals = self._old_arrivals(node)
         if not arrivals or not self._network.may_duplicate:
@@ -323,7 +323,7 @@ class Adversary:
         self._last_arrival = max(self._last_arrival, fault.end)
 
     def _old_arrivals(self, node: int) -> list[Step]:
-        """Return the newest arrival of each different message whose copy could still be on its way."""
+        """Return the latest arrival of each distinct message whose duplicate could still be in flight."""
         arrivals: dict[tuple[int, bytes], Step] = {}
         for step in reversed(self._world.steps):
             if step.time < self._scheduler.now - DELAY_MAX:
@@ -336,7 +336,7 @@ class Adversary:
         return list(arrivals.values())
 
     def _delay_until_restart(self, arrival: Step) -> float:
-        """Return the delay with which a copy of this message would arrive `_AFTER_RESTART` seconds from now."""
+        """Return the delay that makes a duplicate of this message arrive `_AFTER_RESTART` seconds from now."""
         assert arrival.cause is not None
         normal_time = arrival.cause.time + self._world.judge.schedule.latency(arrival.cause.node, arrival.node)
         return round(self._scheduler.now + _AFTER_RESTART - normal_time, 3)
@@ -345,7 +345,7 @@ class Adversary:
         # `up_since` has only the nodes that are up.
         if node in self._world.judge.up_since and node not in self._never_crash:
             self._world.crash(node)
-            # The restart is a step of its own, and must not run inside the step of a strike.
+            # The restart is a separate step, and must not run inside the strike's step.
             restart = partial(self._scheduler.after, 0.0, partial(self._world.restart, node))
             # `ABANDON` keeps the node down until the messages that it has sent to itself are lost.
             downtime_min = ANSWER_SECONDS if move.harm is Harm.ABANDON else QUICK_DOWNTIME
@@ -353,7 +353,7 @@ class Adversary:
             self._open(move, downtime_min, downtime_max, restart)
 
     def _kill(self, node: int) -> None:
-        """Crash a node for good, unless the judge would then not demand the goal."""
+        """Crash a node permanently, unless the judge would then stop requiring the goal."""
         judge = self._world.judge
         if node in judge.up_since and judge.can_do_without(self._killed_nodes | {node}):
             self._killed_nodes.add(node)
@@ -364,7 +364,7 @@ class Adversary:
         content = self._world.judge.new_request(others[rotation % len(others)])
         self._world.post(Request(self._scheduler.now, node, content))
 
-    # The beginning and the end of a fault
+    # Starting and ending faults
 
     def _begin(self, fault: Partition | LinkFault) -> Step:
         step = Step(fault.time, StepKind.NETWORK, 0, fault)
@@ -387,7 +387,7 @@ class Adversary:
         end: Callable[[], None],
         cut_off_nodes: tuple[int, ...] = (),
     ) -> None:
-        """Arrange the end of a fault: with a later strike, or after `seconds_max`, whichever comes first.
+        """Schedule a fault to end at a later strike, or after `seconds_max`, whichever comes first.
 
         If the move's `strike_count` is 0, the fault ends after `seconds_min`, or with the next strike.
         """

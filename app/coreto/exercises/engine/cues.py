@@ -1,7 +1,7 @@
 """Recognizes the moments at which the adversary may inject a fault, such as "a node has reported something new".
 
 These are the *cues*; `strikes.Cue` defines each kind. A message is only compared with earlier ones, byte for byte, and
-never decoded. So the cues work with any algorithm that a learner writes.
+never decoded. So the cues work with any algorithm that a student writes.
 """
 
 from __future__ import annotations

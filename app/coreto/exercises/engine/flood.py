@@ -1,6 +1,6 @@
-"""Fails a run whose traffic grows without end (a *flood*), but not one whose traffic is only heavy.
+"""Fails a run whose traffic grows without bound (a *flood*), but not one whose traffic is merely heavy.
 
-Traffic is measured in *actions*: the nodes' calls of `send`, `set_timer`, `store` and `report`. They are counted for
+Traffic is measured in *actions*: the nodes' calls to `send`, `set_timer`, `store` and `report`. They are counted for
 each *tick*, a quarter of a virtual second. A flood is either too many actions in one tick, or heavy (*busy*) traffic
 that keeps growing without a new fault or request.
 
@@ -23,7 +23,7 @@ from coreto.texts import _
 TICK_SECONDS = 0.25
 """Virtual time between two checks of the judge's goal and of the traffic."""
 BUSY_ACTIONS = 1000
-"""More actions than this in one tick are busy traffic. Our own solutions of the exercises stay below 200."""
+"""A tick with more actions than this is busy. The worked solutions stay below 200."""
 ACTIONS_PER_TICK_MAX = 20_000
 """Only messages or timers that multiply reach this, or a timer of almost 0 s that keeps setting itself."""
 ACTIONS_PER_NODE_MAX = 4000
@@ -35,7 +35,7 @@ GROWING_SECONDS_MAX = 5
 GROWTH_MIN = 1.02
 """Without faults, busy traffic that grows by this factor in each of `GROWING_SECONDS_MAX` seconds is a flood."""
 LARGE_GROWING_SECONDS_MAX = 12
-"""In a large cluster, news may rightly keep spreading until the 10 s deadline."""
+"""In a large cluster, news may legitimately keep spreading until the 10 s deadline."""
 EXAMINED_STEPS = 1000
 """`with_evidence` examines this many of a flood's last steps."""
 _TICKS_PER_SECOND = round(1 / TICK_SECONDS)
@@ -66,13 +66,12 @@ class FloodGuard:
         self._calm_counts: list[int] = []
         """The number of actions in each tick since the last fault or request."""
         self._counts_by_line: Counter[int] = Counter()
-        """For each line of the learner's file: the further steps that it has caused since the traffic became busy."""
+        """Per solution line, the number of steps it has caused since the traffic became busy."""
 
     def count(self, line: int, *, causes_step: bool) -> None:
-        """Count an action in this line of the learner's file. Raise `Misuse` if the tick has too many.
+        """Count an action in this line of the solution. Raise `Misuse` if the tick has too many.
 
-        `causes_step` says whether the action adds a call of a handler. A send does; restarting a running timer does
-        not.
+        `causes_step` says whether the action adds a handler call. A send does; restarting a running timer does not.
         """
         self._action_count += 1
         if self._action_count > BUSY_ACTIONS:
@@ -126,10 +125,10 @@ class FloodGuard:
 
 
 def with_evidence(flood: Failure, steps: list[Step], handler_lines: set[int]) -> Failure:
-    """Return the failure with a line of the learner's file only if that line is certainly a cause of the flood.
+    """Return the failure, blaming a line only if it definitely contributes to the flood.
 
     The busiest line is often innocent: it may be the correct answer to messages that another line sends too often. So a
-    line is named in two cases only. Either one call of a handler has flooded by itself, or the line feeds itself: its
+    line is named in two cases only. Either one handler call has flooded by itself, or the line feeds itself: its
     message or timer makes the same line run again. That proves nothing for a line outside the four handlers
     (`handler_lines`), because all messages may pass through one helper such as `broadcast`.
     """

@@ -2,7 +2,7 @@
 
 Each judge has a *goal*, such as "all nodes name the same coordinator". Once the faults are over, the nodes must reach
 it before a deadline, and then *hold* it. How long they must hold it depends on their timers: an election that wrongly
-starts anew every 3 s would look settled to a judge that watches for only 2 s.
+restarts every 3 s would look settled to a judge that watches for only 2 s.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ AIMED_GOAL_SECONDS = 2 * GOAL_SECONDS
 """The deadline after faults that were aimed at the worst moments (`strikes`). These leave more to repair than random
 ones, and a correct but slow program must pass."""
 LONG_GOAL_SECONDS = 9 * GOAL_SECONDS
-"""The deadline in `long_runs`. A node may lack dozens of chat messages, and get only one with each heartbeat."""
+"""The deadline in `long_runs`. A node may be dozens of chat messages behind, and catch up by only one per heartbeat."""
 HOLD_TIMERS = 3
 HOLD_SECONDS_MIN, HOLD_SECONDS_MAX = 2.0, 20.0
 """The goal must hold for `HOLD_TIMERS` times the longest timer of the run, within these limits."""
@@ -40,15 +40,15 @@ class GoalWatch:
         is_held_long = schedule.seed % LONG_HOLD_PERIOD == LONG_HOLD_SEED and not schedule.strikes
         self._hold_seconds_min = HOLD_SECONDS_MAX if is_held_long else HOLD_SECONDS_MIN
         self._met_since = math.inf
-        """The time since which the goal has been met without a break; infinite while it is not met."""
+        """When the goal last became met; infinite while it is unmet."""
 
     def has_held(self, now: float, longest_timer: float) -> bool:
-        """Return whether the run may end. Raise `FailureError` if the goal is missing after its deadline."""
+        """Return whether the run may end. Raise `FailureError` if the goal is still unmet after its deadline."""
         calm_since = self._judge.calm_since()
         if now < calm_since:
             return False
         deadline = calm_since + self._goal_seconds
-        # The goal may have been lost and met again between two calls. Holding it then begins anew.
+        # The goal may have been lost and regained between two calls, which restarts the hold period.
         if lapse := self._judge.lapse_since(self._met_since):
             self._met_since = math.inf
             if lapse.evidence[-1].time >= deadline:

@@ -1,4 +1,4 @@
-"""The simulated network of an exercise: it carries messages, and applies the faults that are in force."""
+"""An exercise's simulated network, which delivers messages and applies the active faults."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class _LossyCrash(NamedTuple):
 
 
 class Network:
-    """Delivers each message after its link's latency, unless a fault loses, delays or duplicates it.
+    """Delivers each message after its link's latency, unless a fault drops, delays or duplicates it.
 
     A fault is passed as the `Step` that records it in the run; `step.subject` is the `LinkFault` or `Partition`. If the
     adversary ends a fault early, or decides its delay later, that subject is replaced. So the record shows the fault as
@@ -51,7 +51,7 @@ class Network:
         self._held_messages: dict[Step, list[_HeldMessage]] = {}
 
     def add(self, fault_step: Step) -> bool:
-        """Begin a fault, unless it is a duplication that may not happen. Return whether it has begun."""
+        """Start a fault, unless it is a duplication and those are disabled. Return whether it started."""
         if _is_duplication(fault_step) and not self.may_duplicate:
             return False
         self._list_of(fault_step).append(fault_step)
@@ -89,7 +89,7 @@ class Network:
             self._scheduler.at(arrival_time + delay, partial(self.deliver, cause, send))
 
     def copy(self, step: Step, send: Send, delay: float) -> None:
-        """Deliver a message that was sent earlier once more, `delay` seconds after its normal time."""
+        """Redeliver an earlier message, `delay` seconds after its normal arrival time."""
         send.is_duplicated = True
         arrival_time = step.time + self._latencies[step.node, send.receiver]
         self._scheduler.at(arrival_time + delay, partial(self.deliver, step, send))
@@ -100,7 +100,7 @@ class Network:
                 steps[:] = [step for step in steps if self._scheduler.now < step.time + step.subject.duration]
 
     def transmit(self, step: Step, send: Send) -> None:
-        """Carry a message to its receiver, unless a fault loses it.
+        """Send a message to its receiver, unless a fault drops it.
 
         If faults overlap, a loss wins. Of several delays, or several duplications, the one that began last applies.
         """
@@ -137,7 +137,7 @@ class Network:
             self._scheduler.after(latency + fault_step.subject.delay, partial(self.deliver, step, send))
 
     def deliver(self, cause: Step, send: Send) -> None:
-        # A partition also loses the messages that were already on their way when it began.
+        # A partition also drops messages that were already in flight when it began.
         if self._partitions and self._is_cut(cause.node, send.receiver):
             send.is_cut_off = True
         elif self._crashes and not self._survives_crash(cause, send.receiver):

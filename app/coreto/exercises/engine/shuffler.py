@@ -31,7 +31,7 @@ DOWNTIME = 0.002
 PARTITION_SECONDS_MAX = 0.9
 """Overlapping partitions then stay within the manual's 4 s."""
 _AFTER_STEP = 0.00013
-"""Starts a fault just after a step. It is no multiple of a latency, so the fault rarely ties with another step."""
+"""Starts a fault just after a step. It isn't a multiple of a latency, so the fault rarely ties with another step."""
 
 
 class Shuffler:
@@ -46,7 +46,7 @@ class Shuffler:
         self._inject = inject
         self._random = Random(schedule.random_seed)
         self._end = self._rates.start + LINK_FAULT_SECONDS_MAX - INSTANT
-        """No link may be faulty for longer than the manual says, however the decisions fall."""
+        """No link may be faulty for longer than the manual says, whatever the random choices are."""
         self._decided_until: dict[tuple[int, int], float] = {}
         self._report_count = 0
 

@@ -1,11 +1,11 @@
-"""Runs the learner's nodes through one schedule, in virtual time.
+"""Runs the student's nodes through one schedule, in virtual time.
 
 A run checks two kinds of properties. *Safety*: the judge sees each report, and ends the run if one is wrong.
 *Liveness*: `goal` ends the run once the faults are over, and the nodes have reached the goal and kept it.
 
 Virtual time advances in *ticks* of a quarter of a second; after each, the goal and the amount of traffic are checked.
-The *schedule* is the plan of one run: its nodes, its seed, and its faults and requests. "Her code" is the learner's.
-If the schedule has `strikes`, an `Adversary` injects faults in reaction to what the nodes do.
+The *schedule* is the plan of one run: its nodes, its seed, and its faults and requests. If the schedule has `strikes`,
+an `Adversary` injects faults in reaction to what the nodes do.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ from coreto.exercises.variables import describe
 from coreto.simulator.virtual_time import Scheduler
 
 CRASH_POINTS_MAX = 20
-"""Of one handler's stores, only so many are candidates for a crash."""
-_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
+"""Maximum stores per handler that are considered as crash points."""
+_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
 
 
 def collect_garbage_less_often() -> None:
-    """Save a tenth of the time of a process that only simulates.
+    """Save about 10% of the CPU time in a process that only runs simulations.
 
     A run keeps all its steps until it ends, so frequent collections would find little to free.
     """
@@ -126,11 +126,11 @@ class _Simulation:
             else:
                 self._tick()
             self.judge.on_tick()
-            # Faults and requests rightly cause more traffic, so only the ticks after them can show a flood.
+            # Faults and requests legitimately cause more traffic, so only the ticks after them can show a flood.
             last_input = max(self.judge.faults_end, self.judge.last_request_time)
             self.flood_guard.tick(is_calm=self.scheduler.now - TICK_SECONDS >= last_input)
             is_growing = self.flood_guard.is_growing()
-            # While the traffic grows, go on even if the goal holds: it may turn out to be a flood.
+            # While the traffic grows, continue even if the goal holds: it may turn out to be a flood.
             if goal_watch.has_held(self.scheduler.now, self.longest_timer) and not is_growing:
                 return
 
@@ -161,7 +161,7 @@ class _Simulation:
         self._hosts[request.node].receive_request(request.content)
 
     def _plan(self) -> None:
-        """Schedule everything that has a fixed time. At equal times, what is added first happens first."""
+        """Schedule everything that has a fixed time. Ties run in insertion order."""
         for fault in self.schedule.faults:
             if not isinstance(fault, Crash):
                 self.scheduler.at(fault.time, partial(self._begin, Step(fault.time, StepKind.NETWORK, 0, fault)))
@@ -212,23 +212,23 @@ class _Simulation:
 
 
 class _CrashPoint(NamedTuple):
-    """A store before which a crash can cut its handler off, and the node's computer at that moment."""
+    """A store that a crash can prevent, and the host's state just before it."""
 
     store: Store
     action_count: int
-    """How many actions the handler had made before the store."""
+    """The number of actions that the handler performed before the store."""
     disk: dict[str, bytes]
     timers: dict[str, SetTimer]
 
 
 class _Host:
-    """The computer of one node: its disk, its timers and its crashes. `NodeDriver` calls her code.
+    """One node's computer, with its disk, timers and crashes. `NodeDriver` calls the solution.
 
     Messages leave, and timers start, when the handler has returned. So a fault can depend on what the handler did.
 
     A crash inside a handler is simulated afterwards. The handler runs to its end, and `store` notes a `_CrashPoint`
     wherever a crash would be dangerous. `_go_back_to` then restores the disk and the timers of such a point, and drops
-    the later actions. Her variables need no undoing, because the crash erases them.
+    the later actions. The node's variables need no undoing, because the crash erases them.
     """
 
     def __init__(self, simulation: _Simulation, node_id: int) -> None:
@@ -247,16 +247,17 @@ class _Host:
         self._has_stored = False
         """What the running step has done so far."""
         self._late_store: _CrashPoint | None = None
-        """The step's first store after a send or a report. After a crash there, others know what the node forgets."""
+        """The step's first store after a send or a report. A crash there makes the node forget what others already
+        know."""
         self._further_stores: list[_CrashPoint] = []
-        """The step's stores except the first. After a crash there, the disk has only a part of the handler's writes."""
+        """The step's stores after the first. A crash there leaves only some of the handler's writes on disk."""
         self._prevented_store: Store | None = None
-        """The store before which the step was cut off. The crash that follows names it."""
+        """The store at which the step was interrupted. The crash step that follows refers to it."""
         self._last_result: dict[str, Any] | None = None
         """What the node reported last. A report counts as new if it differs from this."""
         self._planned_crash: Crash | None = None
-        """A crash whose time has come, but which still waits for its `Trigger`: a send, or a new report. It is dropped
-        after `TRIGGER_SECONDS`."""
+        """A crash that is due but still waiting for its `Trigger`: a send, or a new report. It is dropped after
+        `TRIGGER_SECONDS`."""
 
     # What happens to the node
 
@@ -366,12 +367,13 @@ class _Host:
     # Steps
 
     def fire(self, cause: Step, timer: SetTimer) -> None:
-        if self._timers.get(timer.name) is timer:  # else it was cancelled, replaced, or lost in a crash
+        if self._timers.get(timer.name) is timer:  # otherwise it was cancelled, replaced, or lost in a crash
             del self._timers[timer.name]
             self._handle(Step(self._scheduler.now, _TIMER, self._id, timer.name, cause))
 
     def _handle(self, step: Step) -> None:
-        """Run one handler, perform its actions, let the judge see the step, and then make the crashes that are due."""
+        """Run one handler, perform its actions, let the judge see the step, and then trigger any crashes that are
+        due."""
         simulation, adversary = self._simulation, self._simulation.adversary
         self._step = step
         if self._has_stored:
@@ -386,7 +388,7 @@ class _Host:
         if crash is not None and step.time > crash.time + TRIGGER_SECONDS:
             crash = self._planned_crash = None
         if crash is not None and failure is None:
-            # A waiting crash takes this chance, whatever its trigger: it comes before a late store, if there is one.
+            # A pending crash fires just before a late store, if there is one, regardless of its trigger.
             self.undo_late_store()
         has_new_report = self._perform_actions(step)
         simulation.record(step)

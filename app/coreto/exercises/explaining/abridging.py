@@ -1,8 +1,8 @@
 """Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
 
 `causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
-*story*, the summary that `story` makes of it, with decisive events, this keeps the steps that the story mentions.
-Otherwise it leaves out what only repeats earlier steps, but keeps the latest writes behind the evidence.
+*story* (its summary; see `story`) with decisive events, this keeps the steps that the story mentions. Otherwise it
+leaves out what only repeats earlier steps, but keeps the latest writes behind the evidence.
 """
 
 from __future__ import annotations
@@ -15,8 +15,7 @@ from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import FAULT_KINDS, StepKind
 
 CAUSES_MAX = 2
-"""How many messages are followed backwards from an important step: the one that it receives, and the one that caused
-that message."""
+"""How many messages to trace back from an important step: the one it received, and the one that caused that."""
 WRITES_MAX = 3
 """How many of a variable's latest writes are kept. A wrong write is often followed by correct ones before it shows."""
 LAST_STEPS = 12
@@ -85,11 +84,11 @@ def _sender(step: ToldStep, by_number: Mapping[int, ToldStep]) -> ToldStep | Non
 
 
 def _without_repeated_rounds(steps: Sequence[ToldStep], by_number: Mapping[int, ToldStep]) -> list[ToldStep]:
-    """Leave out each round that passes only lines that earlier rounds have passed in the same way.
+    """Omit each round that only repeats code paths from earlier rounds.
 
     Here a round is a timer or a request, with all the messages that follow from it. Two elections that differ only in
-    their epoch and their winner are identical rounds. After a fault, all rounds count as new again, since
-    the same lines may then do harm.
+    their epoch and their winner are identical rounds. After a fault, all rounds count as new again, since the same
+    lines may then do harm.
     """
     rounds: dict[int, list[ToldStep]] = {}
     first_steps: dict[int, int] = {}

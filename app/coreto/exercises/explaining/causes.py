@@ -1,7 +1,7 @@
-"""Chooses the steps of a failed run that its diagram shows to the learner.
+"""Chooses the steps of a failed run that its diagram shows to the student.
 
-A step is one call of a handler, or one fault (`trace.Step`). The choice begins with the *roots*: mainly the steps that
-the judge names as evidence of the failure. It then follows these causes backwards:
+A step is one handler call, or one fault (`trace.Step`). The choice begins with the *roots*: mainly the steps that the
+judge names as evidence of the failure. It then follows these causes backwards:
 
     a message    to the step that sent it
     a timer      to the step that set it, unless the node has made the very same step before, as with a heartbeat
@@ -26,13 +26,13 @@ from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.trace import FAULT_KINDS, Report, Run, Send, Step, StepKind
 
 SHORT_STEPS = 12
-"""A diagram of up to this many steps counts as short: it is read at a glance."""
+"""A diagram of up to this many steps is short enough to read at a glance."""
 WHOLE_STEPS_MAX = 40
-"""A counterexample of up to this many steps is shown whole."""
+"""A counterexample of up to this many steps is shown in full."""
 FOCUS_NODES_MAX = 3
 LOSSES_MAX = 2
 LAST_STEPS_PER_NODE = 3
-"""How many steps are shown of a node that has failed to do something."""
+"""How many steps to show for a node that failed to act."""
 
 
 def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
@@ -62,7 +62,8 @@ def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
 
 
 def nodes_in_focus(run: Run) -> set[int]:
-    """Return the nodes whose state a missed goal shows: all of a small cluster, or a few that the failure names."""
+    """Return the nodes whose state is shown after a missed goal: all nodes in a small cluster, otherwise a few that the
+    failure names."""
     assert run.failure is not None
     nodes = {step.node for step in run.steps} - {0}
     if len(nodes) <= SMALL_CLUSTER_MAX:
@@ -80,7 +81,7 @@ def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
     """Return the steps before the loop that explain it.
 
     They gave each node its state at the start of the loop, or sent a message that arrives in the round. Such a sender
-    is left out if a step of the round passes the same lines.
+    is left out if a step of the round executes the same lines.
     """
     assert run.failure is not None
     steps = run.steps[: loop.start]
@@ -97,7 +98,7 @@ def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
 def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step]:
     """Keep the faults and the roots, and fill up to `count_max` with other steps, the latest first.
 
-    The last step of each path through the learner's code (`repetition.path_of`) is preferred to its repetitions.
+    The last step of each path through the student's code (`repetition.path_of`) is preferred to its repetitions.
     """
     last_of_each_path = set({path_of(step): step for step in steps}.values())
     essential = {step for step in steps if step in roots or step.kind in FAULT_KINDS}
@@ -111,8 +112,8 @@ def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step
 def steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
     """Return the steps of each stuck node since its last start.
 
-    Nodes count as stuck only if the judge can point at no step, and nothing repeats. They are
-    the nodes that are up and have reported nothing, or else all that are up.
+    Nodes count as stuck only if the judge can't point to a step, and nothing repeats. They are the nodes that are up
+    and have reported nothing, or else all that are up.
     """
     assert run.failure is not None
     if run.failure.evidence or not run.failure.is_late or loop_of(run):
@@ -160,7 +161,8 @@ def _timer_setters(run: Run, steps: set[Step]) -> list[Step]:
 
 
 def _arrivals(run: Run, steps: set[Step]) -> list[Step]:
-    """Return the receipts of these steps' messages, also those that changed nothing: ignoring one may be the bug."""
+    """Return the arrivals of these steps' messages, including those that changed nothing: ignoring one may be the
+    bug."""
     return [step for step in run.steps if step.kind is StepKind.MESSAGE and step.cause in steps]
 
 
@@ -168,7 +170,7 @@ def _interrupted_steps(run: Run) -> Iterator[Step]:
     """Yield the steps that a crash has cut off before a store."""
     last_steps: dict[int, Step] = {}
     for step in run.steps:
-        # The `subject` of a crash is the store that it has prevented, if any.
+        # A crash's `subject` is the store that it prevented, if any.
         if step.kind is StepKind.CRASH and step.subject is not None:
             yield last_steps[step.node]
         last_steps[step.node] = step
@@ -265,7 +267,7 @@ class _Lane:
         return step.kind is StepKind.TIMER and self._first_firings[self._firing(step)] is not step
 
     def choose(self, step: Step) -> list[Step]:
-        """Choose this step. Return the further steps that had to be chosen to keep the invariant."""
+        """Choose this step. Return the additional steps that had to be chosen to keep the invariant."""
         return self._choose(self._positions[step])
 
     def choose_end(self) -> list[Step]:

@@ -1,11 +1,11 @@
 """Puts a failed run of an exercise (a *counterexample*) into words. The terminal, the page and `--json` all show these.
 
 `causes` has chosen the steps that lead to the failure. `tell` numbers them, and turns each into a `ToldStep`: its
-sentences, in the learner's language. `notes` returns the sentences below the diagram.
+sentences, in the student's language. `notes` returns the sentences below the diagram.
 
 The run must be *inspected*: each step has recorded its node's state. A failure `is_late` if the nodes did not reach the
 judge's goal in time. Such a run, or one whose traffic keeps growing (a *flood*), often ends in a *loop* that repeats
-the same steps. Only one *round* of the loop is told (see `repetition`).
+the same steps. Only one *round* of the loop is described (see `repetition`).
 """
 
 from __future__ import annotations
@@ -72,9 +72,9 @@ OUTLINE_CHARACTERS = 160
 """In a longer message or stored value, lists show only their last item."""
 LONG_TIMERS_MAX = 2
 ACTIONS_MAX = 20
-"""Maximum reports, and maximum other actions, that are listed for one step. Further ones are counted."""
+"""Maximum reports listed per step, and separately maximum other actions. The rest are only counted."""
 TIMERS_MAX = 8
-"""Maximum timers that are listed for a node that is stuck."""
+"""Maximum timers listed for a stuck node."""
 STEPS_MAX = 200
 """With more steps than this, the ordinary ones in the middle are left out; see `tell`."""
 _STARTING = NodeState(is_up=True, variables={}, disk={}, timers=[])
@@ -91,17 +91,17 @@ class ToldNode(msgspec.Struct, frozen=True):
 
 
 class ToldStep(msgspec.Struct, frozen=True):
-    """One step of a counterexample, in the learner's language."""
+    """One step of a counterexample, in the student's language."""
 
     number: int
     time: float
     kind: str
     node: int
-    """0 for a fault of the network."""
+    """0 for a network fault."""
     sentence: str
     sender: int | None
     cause: int | None
-    """The number of the step that sent the message or set the timer, if that step is told."""
+    """The number of the step that sent the message or set the timer, if that step is shown."""
     changes: dict[str, str]
     """The variables that the step has changed, with their new values."""
     actions: list[str]
@@ -111,9 +111,9 @@ class ToldStep(msgspec.Struct, frozen=True):
     nodes: list[ToldNode]
     """The state of every node after this step."""
     repetitions: int = 0
-    """In the round of a loop: how often this node passes these lines until the run ends. Otherwise 0."""
+    """For a step in a loop's round, how often this node executes these lines before the run ends. Otherwise 0."""
     lines: list[int] = []
-    """The lines of the main file that the handler passed, each once and in order; empty if the run was not traced."""
+    """The lines of the main file that the handler executed, each once and in order; empty if the run was not traced."""
     path: str = ""
     """`lines` and `repetitions` as a sentence. Only the steps of a round, and `_steps_with_path`, have it."""
     helper_lines: list[str] = []
@@ -123,10 +123,10 @@ class ToldStep(msgspec.Struct, frozen=True):
 
 
 class ToldEvent(NamedTuple):
-    """One line of the story of a failure (`story.Event`), with the number that its step has in the diagram."""
+    """One line of a failure's story (`story.Event`), with its step's number in the diagram."""
 
     number: int | None
-    """None if the step is no cause of the failure, such as a message that a node has ignored."""
+    """None if the step didn't contribute to the failure, such as a message that a node ignored."""
     place: str
     sentence: str
     is_decisive: bool
@@ -141,7 +141,7 @@ def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
 
 
 def has_untold_steps(run: Run) -> bool:
-    """Whether `tell` leaves out anything but the first start of a node."""
+    """Whether `tell` omits anything other than a node's first start."""
     untold_steps = set(run.steps) - set(relevant_steps(run))
     return any(step.kind is not StepKind.START for step in untold_steps)
 
@@ -175,7 +175,7 @@ def notes(run: Run) -> list[str]:
 
 
 def timer_sentences(run: Run) -> Iterator[str]:
-    """Say which nodes have run out of timers, and what each idle node still waits for when the run ends."""
+    """Say which nodes have run out of timers, and what each idle node is still waiting for when the run ends."""
     numbers = _numbers(run)
     last_steps = last_timer_steps(run)
     for step in last_steps:
@@ -221,7 +221,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     Beyond `STEPS_MAX`, the middle keeps only the faults, the evidence, the round of a loop, and the steps of `story`.
     """
     assert run.failure is not None
-    # The steps that get a "!". The failure's `evidence` is the steps at which the judge points.
+    # The steps that get a "!". The failure's `evidence` is the steps that the judge points to.
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
     # Its keys are the steps of the round, and its values become their `repetitions`.
@@ -234,7 +234,7 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
     steps_with_path = {*counts, *_steps_with_path(run, marked)}
     told_steps = []
     for step in run.steps:
-        # Follow the state through all steps, also the untold ones, so that a told step shows only its own changes.
+        # Track the state through omitted steps too, so that each displayed step shows only its own changes.
         before = states.get(step.node, _STARTING)
         if step.state is not None:
             states[step.node] = step.state
@@ -273,7 +273,7 @@ def _steps_with_path(run: Run, marked: set[Step]) -> set[Step]:
     """Return the steps whose lines the diagram lists, apart from the round of a loop."""
     assert run.failure is not None
     is_teachers_check = bool(run.failure.reports)
-    if is_teachers_check and run.failure.is_late:  # she can name a request, but not the step that left it unanswered
+    if is_teachers_check and run.failure.is_late:  # a check can name a request, but not the step that ignored it
         return {step for step in run.steps if step.lines}
     return marked if is_teachers_check or run.failure.is_late else set()
 
@@ -288,7 +288,7 @@ def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
     remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
     request_ids = set()
     for step in run.steps:
-        # A repeated request is the same object. Two requests that are only equal come from different clients.
+        # A repeated request is the same object. Two requests that are merely equal come from different clients.
         if step.is_client_request:
             if id(step.subject) in request_ids:
                 remarks[step] = _("the client repeats it")
@@ -442,7 +442,7 @@ def _link_sentence(fault: LinkFault) -> str:
 
 
 def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
-    """Describe the actions in their order, and count those for which there is no room. Stores update `disk`."""
+    """Describe the actions in order, and count those that don't fit. Stores update `disk`."""
     # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
     room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
     skipped_count = 0
@@ -458,7 +458,7 @@ def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
 
 
 def _action_groups(actions: list[Action]) -> Iterator[list[Action]]:
-    """Equal messages that are sent one after the other form a group. Any other action is a group of its own."""
+    """Group consecutive sends of the same message. Every other action gets its own group."""
     for _key, group in groupby(actions, lambda action: action.packed if isinstance(action, Send) else id(action)):
         yield list(group)
 

@@ -1,4 +1,4 @@
-"""Finds a client's text in what the learner's nodes store, whatever shape she has given her log. `story` tells it."""
+"""Finds a client's text in the nodes' stored values, however the log is structured. Used by `story`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from coreto.exercises.trace import Step, Store
 
 
 class DiskChange(NamedTuple):
-    """A call of `store`, with how often the text is on that node's disk after it and before it."""
+    """A `store` call, with the number of copies of the text on that node's disk before and after it."""
 
     step: Step
     line: int
@@ -24,7 +24,7 @@ class DiskCopies:
     def __init__(self, steps: list[Step], text: str) -> None:
         self.text = text
         self.changes: list[DiskChange] = []
-        """Each call of `store` that changed how often the text is on a node's disk."""
+        """Each `store` call that changed the number of copies on a node's disk."""
         self._pattern = re.compile(rf"(?<!\w){re.escape(text)}(?!\w)")
         self._holders: dict[Step, frozenset[int]] = {}
         self._steps_before_posting: set[Step] = set()
@@ -54,7 +54,7 @@ class DiskCopies:
         return step.state is not None and any(map(self._pattern.search, step.state.variables.values()))
 
     def count_in(self, value: object) -> int:
-        """Count the text in a value of any shape, also as a word of a longer string such as "3|m1"."""
+        """Count the text in a value of any shape, including as a word in a longer string such as "3|m1"."""
         if isinstance(value, dict):
             return self.count_in([*value, *value.values()])
         if isinstance(value, list | tuple):

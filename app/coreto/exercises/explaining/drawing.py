@@ -4,8 +4,8 @@
        1  0.370  ●   │   │   node 1 gets the request {"to": 3, "text": "m3"}
     !  2  0.412  │──────▶●   node 3 receives {"text": "m3"} from node 1 (from step 1)
 
-`!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a fault of the network, and ⋮ steps that are
-left out. `counterexample` has written the sentences. `draw_story` prints the summary that `story` has made.
+`!` marks the evidence of the failure, ✗ a crash, · a node that is down, ~ a network fault, and ⋮ steps that are left
+out. `counterexample` writes the sentences. `draw_story` prints the summary from `story`.
 
 A large cluster's lanes would leave no room for the text, so it gets a single column instead, such as `12 ▶  7`.
 """
@@ -24,7 +24,7 @@ from coreto.texts import _
 LANE_WIDTH = 4
 NODE_COLUMN_WIDTH = 7
 MARGIN = " " * 13
-"""Room for the number and the time of a step."""
+"""Space for a step's number and time."""
 TEXT_WIDTH_MIN = 30
 
 
@@ -55,7 +55,7 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
 
 
 def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
-    """Yield the lines of the story, each event with its step and its line in the learner's file."""
+    """Yield the lines of the story, each event with its step and its line in the solution."""
     headings = _("step"), _("line")
     rows = [(event.number or "-", event.place, event.sentence) for event in story]
     place_width = max(map(len, (headings[1], *(event.place for event in story))))

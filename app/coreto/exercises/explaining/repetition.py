@@ -1,9 +1,9 @@
 """Finds what a run repeats if its nodes never reach the goal, or if their traffic keeps growing (a *flood*).
 
-The diagram of the failure then shows the repeated steps only once. Such a run seldom returns to the very same state,
+The diagram of the failure then shows the repeated steps only once. Such a run rarely returns to the very same state,
 because epochs grow and timers are random. So steps are compared by their *path*: their kind (message, timer, …), and
-the lines of the learner's code that they passed. The *loop* is the last part of the run, after all faults, in which the
-same paths keep occurring. A *round* is a sample of the loop, with a step for each repeated path.
+the lines of the student's code that they executed. The *loop* is the last part of the run, after all faults, in which
+the same paths keep occurring. A *round* is a sample of the loop, with a step for each repeated path.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Loop(NamedTuple):
     """The position of its first step in the run."""
     round: list[Step]
     counts: dict[Step, int]
-    """For each step of the round, how many steps of the loop have its node and its path."""
+    """For each step of the round, how many steps of the loop share its node and path."""
     flooding_steps: list[Step]
     """The steps of the round whose paths make up a flood."""
 

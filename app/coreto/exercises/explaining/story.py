@@ -2,9 +2,9 @@
 
 A story lists the steps that the judge has named, and two kinds of failure get a longer one.
 
-If a *text* (a client's chat message) was lost, replaced or doubled, it follows
-that text through the nodes' disks. If an election went wrong, it shows the messages that led to each result. Each
-`Event` names its step, and the line of the learner's file, after that of the call which led there:
+If a *text* (a client's chat message) was lost, replaced or duplicated, it follows that text through the nodes' disks.
+If an election went wrong, it shows the messages that led to each result. Each `Event` gives its step and its solution
+line, preceded by the calling line:
 
     step     line
       12   56→103  node 1 stores "m1"
@@ -12,10 +12,10 @@ that text through the nodes' disks. If an election went wrong, it shows the mess
       32    41→86  node 3, which lacks "m1", sets role = "coordinator"
       35   43→155  node 2 overwrites "m1" on its disk
 
-The learner chooses her own variables and messages, so the story cannot know what they mean. It searches the stored
-values for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and
-which messages were its votes (`_answers`). A wrong guess only picks a less useful step, because each sentence states
-what the run recorded, and never calls a step a vote or a win.
+Students choose their own variables and messages, so the story cannot know what they mean. It searches the stored values
+for the text, and it guesses which step was a *win*, in which a node became coordinator (`_win_before`), and which
+messages were its votes (`_answers`). A wrong guess only picks a less useful step, because each sentence states what the
+run recorded, and never calls a step a vote or a win.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ EVENTS_MAX = 14
 """A longer story keeps its decisive events, and the earliest of the others."""
 VALUE_CHARACTERS_MAX = 100
 _ROLE = re.compile(r'"[^"]*"|(?!None|False)[A-Za-z_]+')
-"""Matches a variable's value, as `describe` writes it, that could be a role: a string, a member of an enum, or True."""
+"""Matches a variable's value, as `describe` writes it, that could be a role: a string, an enum member, or True."""
 
 
 class Event(NamedTuple):
@@ -49,7 +49,7 @@ class Event(NamedTuple):
 
     step: Step
     line: int | None
-    """In the learner's file. None for a fault, and for something that the node did not do."""
+    """The solution line. None for a fault, or for something that the node didn't do."""
     sentence: str
     is_decisive: bool = True
     """False for what any correct run does too, such as storing a client's text. The terminal's diagram draws the
@@ -65,9 +65,9 @@ class Event(NamedTuple):
 
 
 def story_of(run: Run, source: str) -> list[Event]:
-    """Return the events in their order, or none if this kind of failure has no story.
+    """Return the events in order, or none if this kind of failure has no story.
 
-    The run's steps must have recorded their states and their lines. `source` is the text of the learner's file.
+    The run's steps must have recorded their states and their lines. `source` is the text of the solution.
     """
     assert run.failure is not None
     teller = _Teller(run, source)
@@ -95,7 +95,7 @@ class _Teller:
         self._source = source
         self._node_count = max(step.node for step in run.steps)
         self._previous: dict[Step, Step] = {}
-        """For each step, the one before it at the same node."""
+        """Maps each step to the previous step on the same node."""
         for node in range(1, self._node_count + 1):
             own_steps = [step for step in run.steps if step.node == node]
             self._previous |= {later: earlier for earlier, later in pairwise(own_steps)}
@@ -114,8 +114,8 @@ class _Teller:
             yield from self._disk_events(rival)
             yield self._report_of(rival, evidence[-1])
 
-        # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If
-        # another coordinator than the text's own was behind that, tell how this coordinator was elected.
+        # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If a
+        # different coordinator from the text's original one caused that, show how it was elected.
         harmful_steps = [change.step for change in lost.changes if change.count_after == 0][:1] + list(evidence[1:])
         first_win = self._win_behind(evidence[0])
         for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
@@ -135,8 +135,8 @@ class _Teller:
     def _disk_events(self, copies: DiskCopies) -> Iterator[Event]:
         """Yield the stores that add or remove the text.
 
-        Only some nodes are told: those in the failure's evidence, the first that stored the text, and the first that
-        lost it. The others appear only in the count of disks, in `_report_of`.
+        Only some nodes are included: those in the failure's evidence, the first that stored the text, and the first
+        that lost it. The others appear only in the count of disks, in `_report_of`.
         """
         nodes = {step.node for step in self._failure.evidence}
         nodes |= {change.step.node for change in copies.changes[:1]}
@@ -155,12 +155,12 @@ class _Teller:
                 yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
 
     def _memory_events(self, copies: DiskCopies) -> Iterator[Event]:
-        """Tell each crash of a node that had the text only in a variable."""
+        """Yield each crash of a node that had the text only in a variable."""
         for crash in (step for step in self._steps if step.kind is StepKind.CRASH):
             arrival = self._previous[crash]
             if not copies.is_in_memory(arrival) or crash.node in copies.holders(crash):
                 continue
-            # Go back to the step in which the text came into the node's variables.
+            # Go back to the step in which the text first appeared in the node's variables.
             while arrival in self._previous and copies.is_in_memory(self._previous[arrival]):
                 arrival = self._previous[arrival]
             fields = {"node": crash.node, "text": describe(copies.text)}
@@ -170,7 +170,8 @@ class _Teller:
             yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
 
     def _unloaded_events(self, copies: DiskCopies) -> Iterator[Event]:
-        """Tell each restart after which a node has the text on its disk, but not in a variable as before its crash."""
+        """Yield each restart that leaves the text on a node's disk, but not in its variables, where it was before the
+        crash."""
         for restart in (step for step in self._steps if step.kind is StepKind.RESTART):
             before_crash = self._previous[self._previous[restart]]
             is_forgotten = copies.is_in_memory(before_crash) and not copies.is_in_memory(restart)
@@ -213,8 +214,7 @@ class _Teller:
     def _win_before(self, step: Step) -> Step | None:
         """Guess the step, up to this one, in which this node became coordinator; None if it has not since its start.
 
-        That is the last step in which a message changed a variable like a role, and made the node send several
-        messages.
+        That is the last step in which a message changed a role-like variable, and made the node send several messages.
         """
         while not (step.kind is StepKind.MESSAGE and self._role_changes(step) and len(_sends(step)) > 1):
             if step.kind is StepKind.RESTART or step not in self._previous:
@@ -223,11 +223,11 @@ class _Teller:
         return step
 
     def _role_changes(self, step: Step) -> list[str]:
-        """Return the changed variables that could hold a role: a string, a member of an enum, or True."""
+        """Return the changed variables that could hold a role: a string, an enum member, or True."""
         return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
 
     def _win_events(self, win: Step, copies: DiskCopies) -> Iterator[Event]:
-        """Yield a win, with the request and the votes before it. Say of the voters and the winner who has the text."""
+        """Yield a win, preceded by its request and votes. Note whether the winner and each voter have the text."""
 
         def subject(step: Step) -> str:
             if not copies.is_known_at(step):
@@ -283,7 +283,7 @@ class _Teller:
             yield from self._restarts_of_shared_voters(wins[0], wins[1])
 
     def _own_report(self, step: Step) -> Step | None:
-        """Return the step in which the coordinator that this step reports made the same report itself, if it did."""
+        """Return the step, if any, in which the reported coordinator made the same report about itself."""
         result = _last_report(step).result
         if result["coordinator"] == step.node:
             return step
@@ -293,8 +293,8 @@ class _Teller:
     def _unanswered_events(self, win: Step) -> Iterator[Event]:
         """Explain why a node has won the bully election although a higher one was up.
 
-        It won when its timer expired. So tell what became of the messages that it sent to higher nodes as it set that
-        timer: each was not answered, or its answer did not prevent the win.
+        It won when its timer expired. So show what happened to the messages that it sent to higher nodes when it set
+        that timer: each was not answered, or its answer did not prevent the win.
         """
         call = win.cause if win.kind is StepKind.TIMER else None
         for arrival in self._arrivals_of(call):
@@ -320,10 +320,10 @@ class _Teller:
     # Both
 
     def _answers(self, win: Step) -> list[Step]:
-        """Guess the steps in which the winner received its votes, in their order.
+        """Guess the steps in which the winner received its votes, in order.
 
         They are `win` itself, and the earlier messages of the same kind that changed a variable of the node. The search
-        stops at the node's last timer or start, where its candidacy has probably begun.
+        stops at the node's last timer or start, where its candidacy probably began.
         """
         answers = []
         step = win
@@ -402,7 +402,7 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
 
 
 def _send_event(arrival: Step, subject: str = "") -> Event:
-    """Return the event of sending the message that arrives in this step."""
+    """Return the send event for the message that arrives in this step."""
     assert arrival.cause is not None
     return Event(arrival.cause, arrival.subject.line, _send_sentence(arrival.cause, arrival.subject, subject))
 
@@ -446,12 +446,12 @@ def _content(arrival: Step) -> bytes:
 
 
 def _form(step: Step) -> int | None:
-    """Return the line that has sent this step's message. Messages from one line are of one kind."""
+    """Return the line that sent this step's message. Messages from the same line count as the same kind."""
     return step.subject.line if step.kind is StepKind.MESSAGE else None
 
 
 def _of_lines(step: Step) -> str:
-    """Return " (lines passed: …)", for a step whose mistake is something that it did not do, and so has no one line."""
+    """Return " (lines passed: …)" for a step whose bug is an omission, so that no single line is to blame."""
     return " (" + _("lines passed: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
 
 

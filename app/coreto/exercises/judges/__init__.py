@@ -1,1 +1,1 @@
-"""One judge for each exercise. `judge.py` says what they have in common."""
+"""One judge per exercise. Their base class is in `judge.py`."""

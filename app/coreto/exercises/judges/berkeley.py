@@ -39,7 +39,8 @@ class BerkeleyJudge(Judge):
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Return at most one node that crashes for good. Never the highest: it coordinates, and nobody replaces it."""
+        """Return at most one node that crashes permanently. Never the highest: it coordinates, and nobody replaces
+        it."""
         return random.sample(nodes[:-1], random.randint(0, 1))
 
     def can_do_without(self, nodes: set[int]) -> bool:
@@ -76,8 +77,8 @@ class BerkeleyJudge(Judge):
         if fastest.time - slowest.time > AGREEMENT_SECONDS:
             return too_late("clocks-differ", _difference(slowest, fastest), slowest.step, fastest.step)
         own_clocks = [self.schedule.clock_at_start(node) + slowest.step.time for node in self.schedule.nodes]
-        # An average lies well inside the range of the clocks; a time at its end is only a copy of one clock. Under
-        # faults, though, the coordinator may reach only nodes at one end, so the range is widened instead.
+        # An average lies well inside the clocks' range; a time at either end is just a copy of one clock. Under faults,
+        # though, the coordinator may reach only nodes at one end, so the range is widened instead.
         margin = -DIVERGENCE_SECONDS if self.schedule.faults or self.schedule.strikes else DIVERGENCE_SECONDS
         if not min(own_clocks) + margin < slowest.time < max(own_clocks) - margin:
             problem = _(

@@ -1,6 +1,6 @@
 """Judges the exercise `replicated-chat`: all nodes show the same texts in the same order, and no text with a ✓ is lost.
 
-A client posts a *text*, such as "m1", with a request. A node gives it its ✓ with `report(confirmed="m1")`, and shows
+A client posts a *text*, such as "m1", with a request. A node confirms it (✓) with `report(confirmed="m1")`, and shows
 its chat with `report(chat=["m1", "m2"])`.
 """
 
@@ -23,7 +23,7 @@ separator, which would also fail with real messages in the small server (docs/en
 
 
 class _Line(NamedTuple):
-    """One position of the chat."""
+    """One position in the chat."""
 
     text: str
     step: Step
@@ -43,9 +43,9 @@ class ChatJudge(Judge):
         self._confirmations: dict[str, Step] = {}
         """For each text with a ✓: the first step that confirmed it."""
         self._lines: list[_Line] = []
-        """The longest chat that any node has shown. Every other chat must be a beginning of it."""
+        """The longest chat that any node has shown. Every other chat must be a prefix of it."""
         self._chats: dict[int, list[str]] = {}
-        """What each node has shown last, since its last start."""
+        """The latest chat that each node has shown since it last started."""
         self._tick_count = 0
 
     @staticmethod

@@ -1,9 +1,9 @@
 """Judges the exercises `bully-election` and `majority-election`.
 
 In both, each node calls `report(coordinator=…)` whenever it learns of a coordinator. `on_report` fails the run at once
-if a report must never happen (`violation`). `unmet_goal` says what the nodes have not yet achieved (`too_late`), which
-fails the run only if it lasts beyond the deadline. Both functions take the name of the broken rule, a text, and the
-steps that are the evidence.
+on a forbidden report (`violation`). `unmet_goal` says what the nodes have not yet achieved (`too_late`), which fails
+the run only if it lasts beyond the deadline. Both functions take the name of the broken rule, a message, and the steps
+that serve as evidence.
 
 Nodes are numbers. `up_since`, from `Judge`, has the nodes that are up, each with the time of its last start.
 """
@@ -20,7 +20,7 @@ from coreto.exercises.trace import Failure, Report, Step
 from coreto.texts import _
 
 NOTICE_SECONDS = 3.0
-"""A node need not know of a restart, a crash or a partition that is younger than this."""
+"""Nodes have this many seconds to notice a restart, a crash or a partition."""
 WINS_MAX = 2
 """A node that wins more epochs without any fault gets a warning. At the start, a rival may force a second election."""
 
@@ -40,9 +40,9 @@ class _ElectionJudge(Judge):
     def __init__(self, schedule: Schedule) -> None:
         super().__init__(schedule)
         self._beliefs: dict[int, _Belief] = {}
-        """What each node has reported last, since its last start."""
+        """Each node's latest report since it last started."""
         self._last_change: tuple[_Belief, _Belief] | None = None
-        """The old and the new belief, from the last time that a node named another coordinator than before."""
+        """The old and new beliefs from the last time that any node switched coordinators."""
 
     def on_report(self, step: Step, report: Report) -> None:
         belief = _Belief(report.result["coordinator"], report.result.get("epoch", 0), step)
@@ -105,13 +105,13 @@ class BullyJudge(_ElectionJudge):
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Return the nodes that crash for good, in order: usually the highest ones. At least one node survives."""
+        """Return the nodes that crash permanently, in order: usually the highest ones. At least one node survives."""
         # Two times in three from the highest node down, and otherwise in a random order.
         candidates = random.choice((nodes[::-1], nodes[::-1], random.sample(nodes, len(nodes))))
         return list(candidates[: random.randint(1, len(nodes) - 1)])
 
     def can_do_without(self, nodes: set[int]) -> bool:
-        """Whether the goal must be reached although these nodes stay down. One node that is up is enough."""
+        """Whether the goal must be reached even if these nodes stay down. One live node is enough."""
         return len(nodes) < self.schedule.node_count
 
     def unmet_goal(self) -> Failure | None:
@@ -194,7 +194,7 @@ class MajorityJudge(_ElectionJudge):
             )
             violation("epoch-went-back", sentence, previous.step, step)
         self._newest_beliefs[step.node] = belief
-        # The first report about this epoch is a node that names itself, so it claims to have won just now.
+        # In the epoch's first report, a node names itself, so it is claiming to have just won.
         if first_belief is belief and belief.coordinator == step.node:
             self._check_majority(belief)
 

@@ -1,4 +1,4 @@
-"""The judge of a teacher's own exercise. It makes her requests, and calls her two checks with an `ObservedRun`."""
+"""The judge for a teacher's task. It sends the task's requests, and calls its two checks with an `ObservedRun`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from coreto.texts.user_text import excerpt
 
 REPORTS_MAX = 5000
 """Maximum reports in one run. A check reads all earlier ones, so a node that never stops reporting would use up the
-time of the teacher's code."""
+task's time limit."""
 REPORTS_PER_NODE_MAX = 1000
 """Raises that limit for more than five nodes."""
 REPORTS_PER_NODE_AND_REQUEST = 4
@@ -32,7 +32,7 @@ NAMED_MESSAGES_MAX = 3
 
 
 class FileJudge(Judge):
-    """`loader` makes a subclass for each exercise file."""
+    """`loader` creates a subclass for each exercise file."""
 
     file: ClassVar[ExerciseFile]
     module: ClassVar[ModuleType]
@@ -73,7 +73,7 @@ class FileJudge(Judge):
 
     @classmethod
     def requests_for_fewer_nodes(cls, schedule: Schedule) -> list[Request]:
-        """Generate them again, because any value in a request may be the number of a node."""
+        """Regenerate the requests, because any value in them may be a node number."""
         return list(cls._workload(schedule).requests)
 
     @classmethod
@@ -87,7 +87,8 @@ class FileJudge(Judge):
 
     @classmethod
     def can_omit_requests(cls, schedule: Schedule) -> bool:
-        """A goal that is unmet before any request takes the requests for granted: without them, any solution fails."""
+        """If the goal is unmet before any request arrives, it depends on the requests: without them, every solution
+        fails."""
         judge = cls(schedule)
         judge.up_since = dict.fromkeys(schedule.nodes, 0.0)
         try:
@@ -207,7 +208,7 @@ class FileJudge(Judge):
         ]
         may_count_messages = self._network is not None and self._network.were_messages_read
         return Failure(
-            # Each call of `fail` is a rule of its own, so that a shrunk run fails for the same reason.
+            # Each `fail` call counts as a separate rule, so that a shrunk run fails for the same reason.
             rule=f"{check_name}:{failed.line}",
             sentence=excerpt(" ".join(str(failed).split()), SENTENCE_CHARACTERS_MAX),
             evidence=tuple(step for step, _action in evidence),

@@ -1,4 +1,4 @@
-"""The base class of the judges. An exercise's judge decides whether a run of the learner's nodes is correct.
+"""The base class of the judges. An exercise's judge decides whether a run of the student's nodes is correct.
 
 A judge sees what a user of the system could see: requests, crashes, and the results that nodes pass to `Node.report`.
 It never reads a node's messages or variables, so any correct algorithm passes. It checks two things:
@@ -58,10 +58,9 @@ class Judge:
         self.up_since: dict[int, float] = {}
         """The nodes that are up, with the time of their last start."""
         self.requests = list(schedule.requests)
-        """The schedule's requests, and those that the adversary has made so far."""
+        """The schedule's requests, and those that the adversary has sent so far."""
         self.faults_end = math.inf if schedule.strikes else schedule.faults_end
-        """The time at which the last fault is over. In an aimed run, it is infinite until the adversary has
-        finished."""
+        """When the last fault ends. In an aimed run, it is infinite until the adversary has finished."""
         self.setup: dict[int, dict[str, Any]] = {}
         """Each node's `self.setup`, if the exercise has set-up data."""
         self.workload_size = 0
@@ -75,7 +74,7 @@ class Judge:
         """Called before each liveness check."""
 
     def calm_since(self) -> float:
-        """Return the time of the last fault or request, as far as it is known. It may lie in the future."""
+        """Return the time of the last known fault or request, which may be in the future."""
         return max(self.faults_end, self.schedule.end)
 
     @classmethod
@@ -105,16 +104,16 @@ class Judge:
 
     @classmethod
     def can_omit_requests(cls, schedule: Schedule) -> bool:  # noqa: ARG003 -- for subclasses
-        """Whether a right solution also passes this schedule with only some of its requests."""
+        """Whether a correct solution also passes this schedule with only some of its requests."""
         return True
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Draw the nodes that crash for good: by default a minority, so that the others can still reach the goal."""
+        """Pick the nodes that crash permanently: by default a minority, so that the others can still reach the goal."""
         return random.sample(nodes, random.randint(0, (len(nodes) - 1) // 2))
 
     def can_do_without(self, nodes: set[int]) -> bool:
-        """Whether the goal must be reached although these nodes stay down."""
+        """Whether the goal must be reached even if these nodes stay down."""
         cluster = self.schedule.cluster
         limit = cluster.permanent_crash_limit(self.schedule.node_count)
         return len(nodes) <= limit and nodes.isdisjoint(cluster.never_crash)
@@ -128,20 +127,20 @@ class Judge:
         return []
 
     def on_request(self, step: Step) -> None:
-        """A node has handled a request. `on_report` is called afterwards, for each report of that step."""
+        """Called after a node handles a request. `on_report` is called afterwards, for each report of that step."""
 
     def on_report(self, step: Step, report: Report) -> None:
         """Check safety: raise `FailureError` if this report must never happen."""
         raise NotImplementedError
 
     def on_crash(self, step: Step) -> None:
-        """A node has crashed."""
+        """Called after a node crashes."""
 
     def on_restart(self, step: Step) -> None:
-        """A node has restarted. `on_report` is called afterwards, for each report of that step."""
+        """Called after a node restarts. `on_report` is called afterwards, for each report of that step."""
 
     def warnings(self) -> list[str]:
-        """Return what was allowed but is probably a bug, after a long run without faults."""
+        """Return warnings about legal but suspicious behaviour, after a long fault-free run."""
         return []
 
     def unmet_goal(self) -> Failure | None:
@@ -156,7 +155,7 @@ class Judge:
         return None
 
     def observe(self, step: Step) -> None:
-        """Take note of a step. The simulation calls this after each call of a handler, and after each crash."""
+        """Record a step. The simulation calls this after each handler call, and after each crash."""
         if step.cause is None:  # not a message or a timer
             self._observe_outside_event(step)
         for action in step.actions:
@@ -175,7 +174,7 @@ class Judge:
             self.on_request(step)
 
     def check_form(self, result: dict[str, Any]) -> None:
-        """Raise `Misuse` unless the exercise knows this kind of report."""
+        """Raise `Misuse` unless the exercise accepts this kind of report."""
         for form in self.report_forms:
             if form.keys() == result.keys() and all(map(has_type, map(result.get, form), form.values())):
                 return
@@ -196,7 +195,7 @@ def violation(rule: str, sentence: str, *evidence: Step, texts: tuple[str, ...] 
 
 
 def too_late(rule: str, problem: str, *evidence: Step) -> Failure:
-    """Return the failure for a goal that is not met. `GoalWatch` makes a whole sentence of `problem`."""
+    """Return the failure for a goal that is not met. `GoalWatch` expands `problem` into a full sentence."""
     return Failure(rule, problem, evidence, is_late=True)
 
 

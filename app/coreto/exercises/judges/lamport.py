@@ -1,7 +1,7 @@
-"""Judges logical clocks by the clock condition (Lamport 1978): what happened before has the lower clock.
+"""Judges logical clocks by the clock condition (Lamport 1978): if a happened before b, a has the lower timestamp.
 
-Lamport adds 1 when a message is received, and the course does not. So a receipt may have the same clock as the event
-before it. A send never may.
+Lamport adds 1 when a message is received, and the course does not. So a receive event may have the same timestamp as
+the previous event, but a send may not.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class LamportJudge(Judge):
     @staticmethod
     def draw_requests(random: Random, schedule: Schedule) -> list[Request]:
         times = sorted(round(random.uniform(0.0, schedule.faults_end + 1.0), 2) for _text in range(TEXT_COUNT - 1))
-        times.append(schedule.faults_end + 1.0)  # at least one text meets no fault, and must arrive
+        times.append(schedule.faults_end + 1.0)  # at least one text is sent after the faults, and must arrive
         requests = []
         for number, time in enumerate(times, 1):
             sender, receiver = random.sample(schedule.nodes, 2)
@@ -68,7 +68,7 @@ class LamportJudge(Judge):
 
     def unmet_goal(self) -> Failure | None:
         for text, request in self._requests.items():
-            # A text that was requested during the faults may be lost: the exercise asks for no retries.
+            # A text that was requested during the faults may be lost: the exercise doesn't require retries.
             if request.time <= self.faults_end:
                 continue
             if text not in self._sends:

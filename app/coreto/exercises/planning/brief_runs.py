@@ -1,15 +1,15 @@
-"""Hand-made plans of faults for three nodes. Each `draw_…` function returns a random variant of one plan.
+"""Scripted fault plans for three nodes. Each `draw_…` function returns a random variant of one plan.
 
-Some bugs need four or five particular faults in a row, which `strikes.draw_strikes` would hardly ever draw. Even these
-plans need many attempts, so their runs are *brief*: they end as soon as the judge's goal is met. `catalogue` says which
-level uses which plan. A plan ignores its level, so list it only in one that has all its kinds of faults.
+Some bugs need four or five particular faults in a row, which `strikes.draw_strikes` would hardly ever generate. Even
+these plans need many attempts, so their runs are *brief*: they end as soon as the judge's goal is met. `catalogue` says
+which level uses which plan. A plan ignores its level, so list it only in one that has all its fault types.
 
 Read `strikes` first. To read a plan:
 
-- `Strike(cue, moves, pause, rotation, n)` waits for the cue, and then makes the moves. Without `n`, it waits for
-  its turn in the list. With `n` (`occurrence`), it is a *reflex*: it comes at the n-th such cue, wherever it is listed.
-  So the first strike in a list need not be the first to happen.
-- `Move(harm, victims, count)` is a fault that ends with the `count`-th further strike, reflexes not counted. The
+- `Strike(cue, moves, pause, rotation, n)` waits for the cue, and then makes the moves. Without `n`, it waits for its
+  turn in the list. With `n` (`occurrence`), it is a *reflex*: it fires on the n-th such cue, wherever it is listed. So
+  the first strike in a list need not be the first to happen.
+- `Move(harm, victims, count)` is a fault that ends with the `count`-th following strike, not counting reflexes. The
   default is 1; with 0, the fault is as short as possible.
 - The default victim is the *actor*, the node that gave the cue. The *partner* is the node whose message caused the cue,
   or else any other node. The *bystander* is the third one.
@@ -27,7 +27,7 @@ from coreto.exercises.planning.schedule import Request, Schedule
 from coreto.exercises.planning.strikes import ROTATIONS, Cue, Harm, Move, Strike, Victims, draw_weighted
 
 NODES = (1, 2, 3)
-"""With three nodes, each choice of a majority has the fewest alternatives."""
+"""Three nodes have the fewest possible majorities to search."""
 REQUEST_SECONDS = 0.1
 """The time of the first requests."""
 ROUNDS_MAX = 3
@@ -36,14 +36,14 @@ PAUSE_SECONDS_MAX = 2.0
 TEARS_MAX = 5
 
 BriefRunSource = Callable[[Random, int], Schedule]
-"""Draws one run of a seed."""
+"""Generates one run for a seed."""
 
 _OMIT_PARTNER, _OMIT_BYSTANDER = Move(Harm.OMIT, Victims.PARTNER), Move(Harm.OMIT, Victims.BYSTANDERS)
 _OMIT_OTHERS = Move(Harm.OMIT, Victims.OTHERS)
 _ABANDON = Move(Harm.ABANDON, Victims.ACTOR, strike_count=0)
 _TEAR = Move(Harm.TEAR, Victims.ACTOR, strike_count=0)
-# For `draw_rivalry`: the possible moves at a burst that begins a round, and at one that answers a message. Each has the
-# weight with which it is drawn.
+# For `draw_rivalry`: the possible moves at a burst that begins a round, and at one that answers a message. The values
+# are their weights.
 _ON_INITIATIVE = {(): 1, (_OMIT_BYSTANDER,): 3}
 _ON_REACTION: dict[tuple[Move, ...], int] = {
     (): 1,
@@ -59,7 +59,7 @@ _ON_REACTION: dict[tuple[Move, ...], int] = {
 def draw_rivalry(random: Random, seed: int) -> Schedule:
     """Give the nodes different texts, and let each burst reach a bare majority or nobody.
 
-    The first node that confirms or shows a text is never heard again. The others then get what was held back, and must
+    The first node that confirms or shows a text is muted permanently. The others then get what was held back, and must
     put the same text first. This finds, for example, a Paxos whose proposer ignores a value that was accepted earlier.
     """
     receivers = random.sample(NODES, random.choice((1, 3, 3, 3, 3, 3, 3, 3)))
@@ -79,7 +79,7 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
     """Let an old round's messages arrive after a newer round was won.
 
     1. An early burst, or the answers to it, are held back.
-    2. A node wins. Its messages about that are lost, and it crashes for good.
+    2. A node wins. Its messages about that are lost, and it crashes permanently.
     3. The node whose vote made it win restarts, and then the held messages arrive.
 
     If that voter has not stored its vote, it now votes again, and one epoch gets two coordinators.
@@ -99,7 +99,7 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
 def draw_succession(random: Random, seed: int) -> Schedule:
     """Isolate each of the first winners, one after the other.
 
-    They are reconnected just in time to receive one more node's burst. That node then crashes for good. This finds,
+    They are reconnected just in time to receive one more node's burst. That node then crashes permanently. This finds,
     for example, a coordinator that steps down for a newer epoch, but sets no timer for the next election.
     """
     winner_count = random.randint(1, len(NODES) - 1)
@@ -113,7 +113,7 @@ def draw_backlog(random: Random, seed: int) -> Schedule:
     """Leave one survivor with the longer log, and the other with the newer one.
 
     The first winner is isolated, and gets several texts that it cannot replicate. Its successor reaches only one other
-    node, and crashes for good. If the survivors compare their logs wrongly, a ✓ is lost, or neither can be elected.
+    node, and crashes permanently. If the survivors compare their logs wrongly, a ✓ is lost, or neither can be elected.
     """
     texts = (Move(Harm.REQUEST),) * random.randint(2, 4)
     strikes = (
@@ -135,7 +135,7 @@ def draw_torn_vote(random: Random, seed: int) -> Schedule:
         Strike(Cue.PROMPTED_STORES, (_TEAR,), rotation=random.choice((0, random.randrange(ROTATIONS)))),
     ]
     hold: tuple[Move, ...]
-    if random.random() < 0.5:  # the rival runs after the winner, of which it has heard nothing
+    if random.random() < 0.5:  # the rival runs after the winner, without having heard from it
         cue, rival_number, hold = Cue.INITIATIVE, 2, (Move(Harm.HOLD_SENT),)
     else:  # the rival runs first, in an algorithm that asks the others before it runs (a pre-vote)
         cue, rival_number, hold = (
@@ -178,6 +178,6 @@ def draw_torn_requests(random: Random, seed: int) -> Schedule:
 
 
 def _draw_tearing_reflexes(random: Random, moves: tuple[Move, ...]) -> list[Strike]:
-    """Make these moves at a random half of the first handlers that store more than once."""
+    """Apply these moves to a random half of the first handlers that store more than once."""
     numbers = sorted(random.sample(range(1, 2 * TEARS_MAX + 1), TEARS_MAX))
     return [Strike(Cue.STORES, moves, rotation=random.randrange(ROTATIONS), occurrence=number) for number in numbers]

@@ -1,4 +1,4 @@
-"""Plans of runs in which the learner's chat gets dozens of messages (*texts*), as it would as a real server.
+"""Plans runs in which the student's chat gets dozens of messages (*texts*), as it would as a real server.
 
 They find bugs that need a long log, such as a chat that shows only its last 30 texts. Each node gets a new text only
 when all earlier ones are confirmed and shown, so a slow program is never overloaded. `strikes` defines the notation.

@@ -3,12 +3,12 @@
 A seed determines a schedule. Times are virtual seconds since the start of the run. No fault depends on another, so
 `shrinking` can remove any of them to find a shorter run that still fails.
 
-There are two kinds. A *blind* schedule has `faults`, at times that are fixed before the run; this module draws them. An
-*aimed* schedule has `strikes` instead: faults that wait until a node does something, such as winning an election, and
-then hit that node. The module `strikes` draws those.
+There are two kinds. A *blind* schedule has `faults`, at times that are fixed before the run; this module generates
+them. An *aimed* schedule has `strikes` instead: faults that wait until a node does something, such as winning an
+election, and then hit that node. `strikes` generates those.
 
-Do not change what a seed draws for a blind schedule, not even the order of the calls of `random`. Coreto prints
-commands that repeat a failure by its level and seed, and they must still do so in later releases.
+Do not change what a seed generates for a blind schedule, not even the order of the `random` calls. Coreto prints
+commands that reproduce a failure from its level and seed, and they must still do so in later releases.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ from typing import Any, NamedTuple
 from coreto.exercises.planning.strikes import RESTART_HARMS, Cue, Harm, Strike
 
 LATENCY_MIN, LATENCY_MAX = 0.005, 0.05
-"""Seconds that a message travels if no fault delays it."""
+"""Message latency in seconds, without faults."""
 DELAY_MIN, DELAY_MAX = 0.3, 1.5
-"""Seconds that a delay adds."""
+"""The extra latency of a delayed message, in seconds."""
 COPY_DELAY_MIN = 0.01
-"""The fewest seconds by which a duplicate follows its original."""
+"""Minimum seconds between a message and its duplicate."""
 LINK_FAULT_SECONDS_MAX, PARTITION_SECONDS_MAX, DOWNTIME_MAX = 3.0, 4.0, 3.0
-"""The most seconds that a drawn link fault, partition or downtime lasts. A *downtime* runs from a crash to the
+"""Maximum duration of a random link fault, partition or downtime, in seconds. A *downtime* runs from a crash to the
 restart."""
 LONG_DOWNTIME_MAX = 30.0
-"""Takes the place of `DOWNTIME_MAX` in a run with `Schedule.is_long`."""
+"""Replaces `DOWNTIME_MAX` in a run with `Schedule.is_long`."""
 TRIGGER_SECONDS = 1.5
-"""A crash that waits for its trigger is dropped after this many seconds."""
+"""A crash is dropped if its trigger doesn't occur within this many seconds."""
 QUICK_DOWNTIME = 0.02
 """A downtime so short that the other nodes' timeouts usually miss it."""
 INSTANT = 0.001
@@ -67,7 +67,7 @@ class LinkFault:
     sender: int | None
     receiver: int | None
     delay: float = 0.0
-    """Seconds by which the message, or its duplicate, is late."""
+    """How late the message or its duplicate arrives, in seconds."""
 
     @property
     def end(self) -> float:
@@ -103,7 +103,7 @@ class Trigger(Enum):
     AT_ONCE = auto()
     AFTER_SEND = auto()
     AFTER_REPORT = auto()
-    """After the node has called `Node.report`, with which it tells the judge a result."""
+    """After the node reports a result to the judge with `Node.report`."""
 
 
 @dataclass(frozen=True)
@@ -117,7 +117,7 @@ class Crash:
 
     @property
     def end(self) -> float:
-        """The latest time of the restart; without a restart, the latest time of the crash."""
+        """The latest possible restart time or, for a permanent crash, the latest crash time."""
         waiting = 0.0 if self.trigger is Trigger.AT_ONCE else TRIGGER_SECONDS
         return self.time + waiting + (self.downtime if math.isfinite(self.downtime) else 0.0)
 
@@ -203,7 +203,8 @@ class Schedule:
     strikes: tuple[Strike, ...] = ()
     """Empty in a blind schedule."""
     is_brief: bool = False
-    """Whether the run ends as soon as the judge's goal is met. Other runs go on, to see that the goal stays met."""
+    """Whether the run ends as soon as the judge's goal is met. Other runs continue, to check that the goal stays
+    met."""
     is_long: bool = False
     """Whether clients post dozens of chat messages. The run then allows more time, larger values and a longer
     downtime."""
@@ -254,11 +255,11 @@ class Schedule:
 
     @cached_property
     def end(self) -> float:
-        """The time at which all `faults` are over and all `requests` are made. Strikes can come later."""
+        """When the last of `faults` and `requests` is over. Strikes can come later."""
         return max([self.faults_end, *(request.time for request in self.requests)])
 
     def latency(self, sender: int, receiver: int) -> float:
-        """Return the seconds that a message needs between two nodes. It is the same in both directions."""
+        """Return the latency between two nodes in seconds. It is the same in both directions."""
         if self.has_fast_links:
             return LATENCY_MIN
         return _latency(self.random_seed, min(sender, receiver), max(sender, receiver))
@@ -271,13 +272,13 @@ class Schedule:
 
 
 FaultSource = Callable[[Random, range, float], list[Fault]]
-"""Draws faults of one kind, for these nodes and this time."""
+"""Generates faults of one kind for the given nodes and time."""
 
 
 def draw_faults(random: Random, nodes: range, sources: Sequence[FaultSource]) -> tuple[Fault, ...]:
-    """Draw faults in bursts, because most bugs need several at once. Half of the runs begin with a burst.
+    """Generate faults in bursts, because most bugs need several at once. Half of the runs begin with a burst.
 
-    A *burst* is one to four draws from `sources`, all for the same time. The sources are the functions below, from
+    A *burst* is one to four picks from `sources`, all for the same time. The sources are the functions below, from
     `losses` to `partitions`.
     """
     if not sources:
@@ -342,7 +343,8 @@ def partitions(random: Random, nodes: range, time: float) -> list[Fault]:
 
 
 def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ...]:
-    """Crash the victims for good, one soon after the other, so that a crash can hit the recovery from the last one."""
+    """Crash the victims permanently, in quick succession, so that a crash can hit the recovery from the previous
+    one."""
     crashes = []
     time = random.choice((0.0, _seconds(random, 1.0, 3.0)))
     for node in victims:
@@ -364,7 +366,7 @@ def _clock_readings(seed: int) -> list[int]:
 
 
 def _draw_link(random: Random, nodes: range) -> tuple[int | None, int | None]:
-    """Draw one link, all links from a node, all links to a node, or all links."""
+    """Pick one link, all links from a node, all links to a node, or all links."""
     sender, receiver = random.sample(nodes, 2)
     return random.choice(((sender, receiver), (sender, None), (None, receiver), (None, None)))
 

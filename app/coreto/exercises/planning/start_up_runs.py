@@ -2,7 +2,7 @@
 
 Most other faults come in the first 5 s. They tend to miss an election that is over before the first client starts, and
 to end before a slow solution has answered anything. These runs come last in a seed, so they don't change what the
-others draw. They check only safety, because a slow solution may also be slow to recover.
+others generate. They check only safety, because a slow solution may also be slow to recover.
 """
 
 from __future__ import annotations

@@ -3,11 +3,11 @@
 Faults at random times rarely hit the few milliseconds in which an algorithm is fragile, and almost never do so three
 times in a row. So the plan is a list of *strikes*. A strike waits for a *cue*, such as "a node has reported something
 new". The node that gave the cue is the *actor*. The strike then makes its *moves*: each is one fault or request, for
-the actor or for other nodes. Neither cues nor moves depend on what a message means, so they work with any algorithm.
-If the cue does not come in time, the strike is made anyway, with an arbitrary node as its actor.
+the actor or for other nodes. Neither cues nor moves depend on what a message means, so they work with any algorithm. If
+the cue does not come in time, the strike fires anyway, with an arbitrary node as its actor.
 
-Strikes happen in the order of the list. A *reflex* is a strike outside that order: it comes at the n-th cue of its
-kind, for example at the third answer of the run. A *round* is one attempt of the nodes' algorithm, such as an election.
+Strikes happen in list order. A *reflex* is a strike outside that order: it fires on the n-th cue of its kind, for
+example on the third answer of the run. A *round* is one attempt of the nodes' algorithm, such as an election.
 
 This plan breaks a Raft that compares logs by their length alone (a *text* is a client's chat message):
 
@@ -25,10 +25,10 @@ from typing import NamedTuple, TypeVar
 
 
 class Cue(Enum):
-    """What a handler does that a strike can wait for. A *report* is a call of `Node.report`.
+    """A handler event that a strike can wait for. A *report* is a call to `Node.report`.
 
-    A message is *fresh* if its node has not sent the same bytes since its last start. So repeated heartbeats are no
-    cue.
+    A message is *fresh* if its node has not sent the same bytes since its last start. So repeated heartbeats aren't
+    cues.
     """
 
     NEWS = auto()
@@ -36,13 +36,13 @@ class Cue(Enum):
     REPORT = auto()
     """A report that this node has not made since its start."""
     LEARNING = auto()
-    """A report that another node has made before, and this one never."""
+    """A report that another node has already made, but this one never has."""
     STORE = auto()
-    """A call of `Node.store`."""
+    """A call to `Node.store`."""
     STORES = auto()
     """Several stores in one handler."""
     PROMPTED_STORES = auto()
-    """Several stores in a handler that another node's message has caused. Usually that message begins a newer round."""
+    """Several stores in a handler triggered by another node's message. Usually that message begins a newer round."""
     GOAL = auto()
     """The nodes meet the judge's goal, at one of the simulation's periodic checks. No handler gives this cue, so the
     strike's `rotation` chooses the actor."""
@@ -51,7 +51,7 @@ class Cue(Enum):
     BURST = auto()
     """Fresh messages to several nodes."""
     REACTION = auto()
-    """A burst that another node's message has caused. Usually that message has completed a majority."""
+    """A burst triggered by another node's message. Usually that message has completed a majority."""
     INITIATIVE = auto()
     """Any other burst, for example after a timeout. Usually it begins a round."""
 
@@ -62,13 +62,13 @@ class Harm(Enum):
     PARTITION = auto()
     """Separate the victims from the other nodes. The victims still reach each other."""
     ISOLATE = auto()
-    """Lose the messages from the victims and to them."""
+    """Drop messages to and from the victims."""
     MUTE = auto()
-    """Lose the messages from the victims."""
+    """Drop messages from the victims."""
     DEAFEN = auto()
-    """Lose the messages to the victims."""
+    """Drop messages to the victims."""
     OMIT = auto()
-    """Lose the messages that the actor sends to the victims in this handler."""
+    """Drop the messages that the actor sends to the victims in this handler."""
     HOLD_SENT = auto()
     """Hold back the messages that the actor sends now, until the move ends (see `Move.strike_count`)."""
     HOLD_ANSWERS = auto()
@@ -76,9 +76,9 @@ class Harm(Enum):
     COPY_ANSWERS = auto()
     """Deliver the answers to those messages twice, one copy right after the other."""
     SCATTER = auto()
-    """Lose, delay or deliver the messages that the actor sends now, with another choice for each receiver."""
+    """Drop, delay or deliver the messages that the actor sends now, choosing separately for each receiver."""
     REPLAY = auto()
-    """Deliver an old message to a victim once more. If the strike crashes it briefly, the copy follows the restart."""
+    """Redeliver an old message to a victim. If the strike crashes it briefly, the copy follows the restart."""
     CRASH = auto()
     """Crash the victims after the handler, and restart them when the move ends."""
     INTERRUPT = auto()
@@ -88,7 +88,7 @@ class Harm(Enum):
     ABANDON = auto()
     """Like `CRASH`, but the victims stay down until the messages that they have sent to themselves are lost."""
     KILL = auto()
-    """Crash the victims for good, unless the goal could then no longer be reached."""
+    """Crash the victims permanently, unless that would make the goal unreachable."""
     REQUEST = auto()
     """A client gives each victim a new text."""
 
@@ -102,7 +102,7 @@ class Victims(Enum):
     MINORITY = auto()
     """The actor and some others: the largest group that is not a majority."""
     BYSTANDERS = auto()
-    """A largest minority without the actor and its partner."""
+    """A minority of maximum size that excludes the actor and its partner."""
     OTHERS = auto()
     ALL = auto()
 
@@ -118,17 +118,17 @@ class Move(NamedTuple):
 
 
 class Strike(NamedTuple):
-    """Moves that are made together, at the first cue after the previous strike."""
+    """Moves that fire together, on the first cue after the previous strike."""
 
     cue: Cue
     moves: tuple[Move, ...] = ()
     pause: float = 0.0
-    """Seconds after the previous strike in which cues are ignored."""
+    """Ignore cues for this many seconds after the previous strike."""
     rotation: int = 0
     """A random number that chooses among equally good nodes, old messages or stores, as
     `candidates[rotation % len(candidates)]`. For `SCATTER`, it is the seed."""
     occurrence: int = 0
-    """0 for a strike that waits for its turn. With n > 0 it is a reflex, and comes at the n-th cue of its kind."""
+    """0 for a strike that waits for its turn. With n > 0 it is a reflex, and fires on the n-th cue of its kind."""
 
 
 LOSS_HARMS = (Harm.ISOLATE, Harm.MUTE, Harm.DEAFEN, Harm.OMIT)
@@ -137,7 +137,7 @@ DUPLICATE_HARMS = (Harm.COPY_ANSWERS, Harm.REPLAY)
 LINK_HARMS = (*LOSS_HARMS, *DELAY_HARMS, *DUPLICATE_HARMS)
 RESTART_HARMS = (Harm.CRASH, Harm.INTERRUPT, Harm.TEAR, Harm.ABANDON)
 STRIKES_MIN, STRIKES_MAX = 4, 9
-"""The range of the number of strikes that `draw_strikes` draws."""
+"""How many strikes `draw_strikes` generates."""
 REFLEX_COUNT = 24
 """`_draw_reflexes` covers this many occurrences of each cue, and `draw_scattering` twice as many bursts."""
 
@@ -151,10 +151,10 @@ class _Chances(NamedTuple):
 
 
 _CUTTING = _Chances(cut=0.9, hold=0.15, crash=0.3)
-"""Replaces coordinators, and leaves their logs different."""
+"""Replaces coordinators, and makes their logs diverge."""
 _DELAYING = _Chances(cut=0.35, hold=0.8, crash=0.15)
 """Lets one node's round overtake another's."""
-# In these tables, each number is the weight with which its key is drawn.
+# In these tables, the values are weights for a random choice.
 _CUES = {Cue.NEWS: 4, Cue.REACTION: 4, Cue.BURST: 2, Cue.REPORT: 1, Cue.STORE: 1, Cue.ANSWER: 1}
 _CUTS = {Harm.PARTITION: 12, Harm.ISOLATE: 6, Harm.MUTE: 1, Harm.DEAFEN: 2}
 _CUT_VICTIMS = {Victims.ACTOR: 3, Victims.MINORITY: 5, Victims.BYSTANDERS: 2}
@@ -163,19 +163,20 @@ _CRASHES = {Harm.CRASH: 6, Harm.INTERRUPT: 2, Harm.KILL: 1}
 _CRASH_VICTIMS = {Victims.ACTOR: 5, Victims.PARTNER: 2, Victims.OTHERS: 2, Victims.ALL: 1}
 
 ROTATIONS = 60
-"""A rotation is drawn below this. 60 is divisible by 1 to 6, so each of up to six candidates is equally likely."""
+"""The exclusive upper bound for a rotation. 60 is divisible by 1 to 6, so each of up to six candidates is equally
+likely."""
 
 _Choice = TypeVar("_Choice")
 
 
 StrikeSource = Callable[[Random, Collection[Harm]], tuple[Strike, ...]]
-"""Draws the strikes of one run, from the harms that the exercise's level allows."""
+"""Generates one run's strikes, using only the harms that the level allows."""
 
 
 def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
-    """Draw a few cues and tactics, and build all strikes from those.
+    """Pick a few cues and tactics, and build all strikes from those.
 
-    Some bugs need the same fault three times in a row, which independent draws would seldom give.
+    Some bugs need the same fault three times in a row, which independent choices would rarely produce.
     """
     cues = [draw_weighted(random, _CUES) for _cue in range(3)]
     chances = random.choice((_CUTTING, _CUTTING, _DELAYING))
@@ -185,7 +186,7 @@ def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
         pause = random.choice((0.0, 0.0, 0.0, 0.3))
         moves = random.choice(tactics) if random.random() < 0.85 else ()  # some strikes only end faults
         strikes.append(Strike(random.choice(cues), moves, pause, random.randrange(ROTATIONS)))
-    # A last strike without moves ends the previous faults at the next news, instead of at their time limit.
+    # A final strike with no moves ends the earlier faults at the next `NEWS` cue, instead of at their time limit.
     strikes.append(Strike(Cue.NEWS))
     if Harm.CRASH in harms and random.random() < 0.5:
         reflex_cues = random.choice(([Cue.ANSWER], [Cue.LEARNING], [Cue.LEARNING], [Cue.ANSWER, Cue.LEARNING]))
@@ -198,7 +199,7 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
     Only a level with bad links and restarts may use this.
     """
-    # At each news, the actor's messages are scattered and it crashes briefly. The loop below adds reflexes.
+    # On each `NEWS` cue, the actor's messages are scattered and it crashes briefly. The loop below adds reflexes.
     request = (Move(Harm.REQUEST), Move(Harm.REQUEST, Victims.PARTNER)) if Harm.REQUEST in harms else ()
     moves = (Move(Harm.SCATTER), Move(Harm.CRASH, Victims.ACTOR, strike_count=0), *request)
     strikes = [Strike(Cue.NEWS, moves, rotation=random.getrandbits(32)) for _strike in range(STRIKES_MIN)]
@@ -210,7 +211,7 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
 
 def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> list[Strike]:
-    """Restart each node that has just answered or learnt something, and show it an old message."""
+    """Restart each node that has just answered or learnt something, and replay an old message to it."""
     moves = tuple(Move(harm, Victims.ACTOR, strike_count=0) for harm in (Harm.INTERRUPT, Harm.REPLAY) if harm in harms)
     numbers = range(1, REFLEX_COUNT + 1)
     return [
@@ -221,7 +222,7 @@ def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> 
 
 
 def _draw_tactic(random: Random, harms: Collection[Harm], chances: _Chances) -> tuple[Move, ...]:
-    """Draw the moves of one strike: at most one cut, one hold, one request and one crash, of the allowed `harms`.
+    """Pick the moves of one strike: at most one cut, one hold, one request and one crash, from the allowed `harms`.
 
     The last argument of a `Move` is its `strike_count`. If no cut is allowed but a crash is, the crash is certain.
     """

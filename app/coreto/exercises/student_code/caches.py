@@ -1,6 +1,6 @@
-"""Gives the learner a `functools` whose caches belong to one node, and are lost in its crash, as in a real process.
+"""Gives the student a `functools` whose caches belong to one node, and are lost when it crashes, as in a real process.
 
-With one cache for all, a function that returns a list or a random number would let nodes agree without a message.
+With a shared cache, a function that returns a list or a random number would let nodes agree without a message.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ def private_functools(monitor: Monitor) -> ModuleType:
 
 
 def _cached_for_each_node(monitor: Monitor, add_cache: Function, function: Function) -> Function:
-    """Wrap `function`, so that each node calls a cached copy of its own.
+    """Wrap `function`, so that each node calls its own cached copy.
 
-    `monitor.caches` belongs to the node that is running: each node has its own, which a crash empties.
-    The wrapper `call` is the key of the copy.
+    `monitor.caches` belongs to the node that is running: each node has its own, which a crash empties. The wrapper
+    `call` is the key of the copy.
     """
 
     def own_copy() -> Any:  # noqa: ANN401 -- a function with the methods of a cache

@@ -1,7 +1,7 @@
-"""Gives the learner's code its own module `random`, which `node_driver` seeds anew for each call of a handler.
+"""Gives the student's code its own `random` module, which `node_driver` reseeds for each handler call.
 
 So a run is repeatable, and removing a fault from it does not shift all later random numbers. Seeding would cost a
-quarter of a step's time, and most handlers draw nothing. So it is put off until a handler draws its first number.
+quarter of a step's time, and most handlers draw nothing. So it is deferred until a handler draws its first number.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _SHARED_GENERATOR = random.seed.__self__  # type: ignore[attr-defined]
 
 
 class LazyRandom(random.Random):
-    """Draws the same numbers after `seed_later` as after `seed`."""
+    """Produces the same numbers after `seed_later` as after `seed`."""
 
     _waiting_seed: int | None = None
 
@@ -51,7 +51,7 @@ class LazyRandom(random.Random):
 
 
 def private_random(generator: LazyRandom) -> ModuleType:
-    """Return a copy of the module `random` whose functions draw from this generator."""
+    """Return a copy of the `random` module whose functions draw from this generator."""
     module = ModuleType("random")
     for name, value in vars(random).items():
         is_function = getattr(value, "__self__", None) is _SHARED_GENERATOR
@@ -60,7 +60,7 @@ def private_random(generator: LazyRandom) -> ModuleType:
 
 
 def private_uuid(generator: LazyRandom) -> ModuleType:
-    """Return a copy of the module `uuid` that draws from this generator, and never reads the clock or the hardware."""
+    """Return a copy of the `uuid` module that draws from this generator, and never reads the clock or the hardware."""
     import uuid  # slow to load, and most solutions don't need it
 
     def new_uuid(version: int, *_arguments: object, **_options: object) -> uuid.UUID:

@@ -1,7 +1,7 @@
-"""Handles the learner's `print()` and `breakpoint()`.
+"""Handles the student's `print()` and `breakpoint()`.
 
-They work only in the one run that she debugs, with `coreto simulate --seeds N`. While Coreto tries many seeds, her
-output is dropped and her breakpoints do nothing.
+They work only in the run being debugged with `coreto simulate --seeds N`. During the search, output is discarded and
+breakpoints are ignored.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def tagged_with_file(code: CodeType) -> CodeType:
 
 
 class Console(io.TextIOBase):
-    """Replaces her standard output and standard error, and begins each line with the virtual time and the node.
+    """Replaces the solution's stdout and stderr, and prefixes each line with the virtual time and the node.
 
     `print` itself is never replaced. So a `print` that raises an exception does so in every run, shown or not.
     """
@@ -42,7 +42,7 @@ class Console(io.TextIOBase):
     encoding = "utf-8"
 
     def __init__(self, monitor: Monitor, terminal: TextIO | None) -> None:
-        """Without a `terminal`, her text is dropped, and her breakpoints do nothing."""
+        """Without a `terminal`, output is discarded and breakpoints are ignored."""
         self._monitor = monitor
         self._terminal = terminal
         self._is_at_line_start = True
@@ -55,7 +55,7 @@ class Console(io.TextIOBase):
                 yield
             finally:
                 if self._has_started_pdb:
-                    sys.settrace(None)  # if she was stepping in the debugger, it must not stop in the next run
+                    sys.settrace(None)  # a debugger that was single-stepping must not stop in the next run
                 self._end_line()
 
     def write(self, text: str) -> int:
@@ -108,9 +108,9 @@ def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the
 
         def do_quit(self, arg: str) -> bool:
             terminal.flush()
-            monitor.quit()  # `pdb` would raise `BdbQuit`, which her code could catch
+            monitor.quit()  # `pdb` would raise `BdbQuit`, which the solution could catch
 
         do_q = do_exit = do_EOF = do_quit  # noqa: N815 -- the names of `pdb`
 
-    with redirect_stdout(terminal):  # given its output as an argument, `pdb` would offer no line editing
+    with redirect_stdout(terminal):  # passing `stdout` to `pdb` would disable line editing
         return Debugger(nosigint=True)

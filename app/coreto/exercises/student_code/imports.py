@@ -1,8 +1,8 @@
-"""Decides what an `import` in the learner's file returns.
+"""Decides what an `import` in the solution returns.
 
-A node may use only modules that have no clock, file or network. Learners import others too, for a type annotation or
-for a block under `if __name__ == "__main__"`. So `import socket` succeeds, but returns a *stand-in* object, and the run
-fails only if a node uses that object.
+A node may use only modules that don't access the clock, files or the network. Students import others too, for a type
+annotation or for a block under `if __name__ == "__main__"`. So `import socket` succeeds, but returns a *stand-in*
+object, and the run fails only if a node uses that object.
 """
 
 from __future__ import annotations
@@ -77,7 +77,8 @@ REPLACEMENTS = {
 
 
 class UnavailableModuleError(ModuleNotFoundError):
-    """Raised for a module outside Python's library. Her code may catch it, as it would on a computer without it."""
+    """Raised for a module outside the standard library. The solution may catch it, as it would on a computer without
+    it."""
 
 
 def is_reserved(module: str) -> bool:
@@ -112,7 +113,7 @@ def import_function(
         level: int = 0,
     ) -> object:
         package = "." * level + name.partition(".")[0]
-        # Python's own C code also imports through this function, while her code is running. It passes a list as
+        # Python's own C code also imports through this function, while the solution is running. It passes a list as
         # `fromlist`, which an `import` statement never does. Such an import gets the real module.
         is_for_python = isinstance(fromlist, list)
         # A postponed annotation such as `dataclasses.InitVar[int]` works only if that name is the real module.
@@ -135,7 +136,7 @@ def _refusal(module: str) -> str:
 
 
 def _stand_in(refuse: Callable[[], NoReturn]) -> object:
-    """Return an object that can be named, also in an annotation such as `zmq.Socket | None`, but not used."""
+    """Return an object that can be referenced, even in an annotation such as `zmq.Socket | None`, but not used."""
 
     def attribute(stand_in: object, name: str) -> object:
         if name == "__all__":  # `from socket import *`

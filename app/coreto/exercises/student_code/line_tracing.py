@@ -1,4 +1,4 @@
-"""Records which lines of the learner's file a handler passes.
+"""Records which solution lines a handler executes.
 
 `repetition` and `abridging` compare steps by these lines, to find what a run repeats, and `story` names them.
 """
@@ -17,7 +17,7 @@ from coreto.exercises.source_map import (
 from coreto.exercises.trace import Step
 
 EVENTS_MAX = 20_000
-"""Tracing is slow, and must not push a long handler over its limit of time. So it stops after so many events."""
+"""Tracing stops after this many events. It is slow, and must not push a long handler over its time limit."""
 
 
 @contextmanager

@@ -1,8 +1,8 @@
-"""Tracks which step of a run the learner's code is in, and finds her lines in stacks and tracebacks.
+"""Tracks which step of a run the student's code is in, and finds its lines in stacks and tracebacks.
 
-It also keeps the first *refusal*: the failure that results if her code does what a node cannot do, such as opening a
-file or sending to a node that does not exist. Coreto raises `Misuse` then, but a bare `except:` of hers could swallow
-that. So the refusal is noted here, and fails the run when her handler returns.
+It also keeps the first *refusal*: the failure that results if the solution does something forbidden, such as opening a
+file or sending to a node that does not exist. Coreto raises `Misuse` then, but a bare `except:` in the solution could
+swallow that. So the refusal is noted here, and fails the run when the handler returns.
 
 This base class sets no limits, so it suits trusted programs. In a child process, `limits.Watchdog` takes its place.
 """
@@ -24,7 +24,7 @@ from coreto.exercises.trace import Failure, Misuse, Step
 
 
 class Monitor:
-    """Follows the code of one solution."""
+    """Tracks one solution as it runs."""
 
     def __init__(self, path: Path, sources: SourceMap | None = None) -> None:
         self.sources = sources or SourceMap(path)
@@ -33,17 +33,17 @@ class Monitor:
         """The record of the current run."""
         self.schedule: Schedule | None = None
         self.step: Step | None = None
-        """The running step, or else the last one. None while her file is loading."""
+        """The running step, or else the last one. None while the solution is loading."""
         self.call_count = 0
-        """Handlers that were called in this run, including the running one."""
+        """The number of handler calls in this run, including the current one."""
         self.caches: dict[object, object] = {}
-        """The `functools` caches of the running node; see the module `caches`."""
+        """The `functools` caches of the running node; see the `caches` module."""
         self.refusal: Failure | None = None
         self.is_tracing = False
         """Whether each step records its lines."""
         self.stop_at: tuple[int, Failure] | None = None
-        """A `call_count` and a failure. That call of a handler is not made, and fails in this way instead. So a run
-        that ended its process, for example with an endless loop, can be replayed up to that point for its diagram."""
+        """A `call_count` and a failure. That handler call is skipped and reports this failure instead. So a run that
+        killed its process, for example with an endless loop, can be replayed up to that point for its diagram."""
 
     def begin_run(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -51,7 +51,7 @@ class Monitor:
         self.steps = []
 
     def note_refusal(self, misuse: Misuse) -> None:
-        """Keep the first refusal, with her line. Call this while her frame is still on the stack."""
+        """Record the first refusal and its line. Call this while the solution's frame is still on the stack."""
         if self.refusal is None:
             lines = map(self.sources.line_of_frame, self.frames_in(sys._getframe()))
             self.refusal = Failure(misuse.rule, str(misuse), line=next(lines, None))
@@ -66,7 +66,7 @@ class Monitor:
         return refusal
 
     def frames_in(self, frame: FrameType | None) -> list[FrameType]:
-        """Return her frames of a stack, the innermost first."""
+        """Return the solution's frames in a stack, innermost first."""
         frames = []
         while frame is not None:
             if frame.f_code.co_filename in self.sources:
@@ -75,11 +75,11 @@ class Monitor:
         return frames
 
     def line_of(self, error: BaseException) -> int | None:
-        """Return her innermost line that an exception has passed."""
+        """Return the solution's innermost line in an exception's traceback."""
         return self.sources.line_of_error(error)
 
     def note_error(self, error: BaseException | None) -> None:
-        """Called with an exception that enters an `except` of hers, or leaves her code. Ctrl-C is raised again."""
+        """Called for each exception that the solution catches or lets escape. Re-raises Ctrl-C."""
         if isinstance(error, KeyboardInterrupt):
             raise error
 
@@ -91,7 +91,7 @@ class Monitor:
         return None
 
     def resting(self) -> AbstractContextManager[None]:
-        """Return a context in which the limits on time are suspended, for the debugger's prompt."""
+        """Return a context manager that suspends the time limits at the debugger prompt."""
         return nullcontext()
 
     def quit(self) -> NoReturn:

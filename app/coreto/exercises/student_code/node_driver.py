@@ -1,10 +1,11 @@
-"""The boundary between the learner's node and its simulated computer.
+"""The boundary between the student's node and its simulated computer.
 
-It calls her handlers, and checks the arguments of her actions. The computer (`simulation`) gets only well-formed
-actions, and never touches her objects.
+It calls the node's handlers, and validates the arguments of its actions. The computer (`simulation`) gets only
+well-formed actions, and never touches the student's objects.
 
 A `Misuse` is an action that is not allowed, such as a message to a node that does not exist. The *monitor* belongs to
-her loaded file, so all nodes share it. It knows which handler is running, and keeps a `Misuse` that she has caught.
+the loaded solution, so all nodes share it. It knows which handler is running, and remembers a `Misuse` even if the
+solution catches it.
 """
 
 from __future__ import annotations
@@ -33,12 +34,12 @@ LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
 """The same in one of the `long_runs`, where a log has several times as many entries."""
 PACKED_BYTES_PER_REQUEST = 256
 """Raises the limit in a task with many requests, so that a log of them all still fits."""
-_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, an enum's member is slow to look up
+_MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
 _PACKER = msgpack.Packer()
 
 
 class Computer(Protocol):
-    """Performs the actions of one node. `Monitor.refuse` may end any of them."""
+    """Performs the actions of one node. `Monitor.refuse` may abort any of them."""
 
     def send(self, send: Send) -> None: ...
 
@@ -58,7 +59,7 @@ class Computer(Protocol):
 
 
 class NodeDriver:
-    """Drives one node in one run. Each start or restart creates a new object of her class."""
+    """Drives one node in one run. Each start or restart creates a new instance of the student's class."""
 
     def __init__(
         self,
@@ -77,12 +78,12 @@ class NodeDriver:
         self._bytes_max = LONG_PACKED_BYTES_MAX if schedule.is_long else PACKED_BYTES_MAX
         self._node: Node | None = None
         self._timer_labels: dict[object, str] = {}
-        """She may name a timer with any hashable object. The computer gets only this text for it, because a run is sent
-        to the parent process, which does not have her classes."""
+        """A timer's name can be any hashable object. The computer gets only this label, because a run is sent to the
+        parent process, which does not have the student's classes."""
         self._timer_names: dict[str, object] = {}
-        """The reverse: her name for each label."""
+        """Maps each label back to the timer's name."""
         self._caches: dict[object, object] = {}
-        """The contents of her `functools` caches for this node. They are in memory, so a crash empties them."""
+        """This node's `functools` caches. They are in memory, so a crash empties them."""
         self._last_time = 0.0
         self._steps_at_this_time = 0
         """How many earlier steps of this node had the time `_last_time`. It gives such steps different seeds."""
@@ -92,7 +93,7 @@ class NodeDriver:
         return self._node is not None
 
     def handle(self, step: Step) -> Failure | None:
-        """Call the handler that belongs to the step. Return the failure of her code, if it has one."""
+        """Call the step's handler, and return its failure, if any."""
         solution = self._solution
         self._steps_at_this_time = self._steps_at_this_time + 1 if step.time == self._last_time else 0
         self._last_time = step.time
@@ -100,8 +101,8 @@ class NodeDriver:
         monitor.step = step
         monitor.caches = self._caches
         monitor.call_count += 1
-        # `stop_at` is the number of a call and its failure. That call has ended its process before, as an endless loop
-        # does, so this replay reports the failure without making the call.
+        # `stop_at` holds a call number and its failure. That call killed an earlier process, for example with an
+        # endless loop, so this replay reports the failure without making the call.
         if monitor.stop_at is not None and monitor.stop_at[0] == monitor.call_count:
             return monitor.stop_at[1]._replace(evidence=(step,))
         # Each call gets its own seed, which does not depend on the numbers drawn earlier. So if `shrinking` removes a
@@ -117,7 +118,7 @@ class NodeDriver:
                 self._call_handler(step)
         except BaseException as error:
             return solution.failure_of(error)._replace(evidence=(step,))
-        # The handler has returned, but it fails all the same if it has caught a `Misuse`.
+        # A handler that caught a `Misuse` still fails, even though it returned normally.
         refusal = monitor.take_refusal()
         return refusal and refusal._replace(evidence=(step,))
 
@@ -165,7 +166,7 @@ class NodeDriver:
         if self._setup is not None:  # in other exercises, the name is free for the student's own use
             vars(node)["setup"] = plain_copy(self._setup)
             self._solution.has_setup = True
-        node_class.__init__(node)  # called last, so that her own `__init__` can use `id` and `peers`
+        node_class.__init__(node)  # called last, so that the student's `__init__` can use `id` and `peers`
         node.on_start()
 
     # The actions of `Node`
@@ -193,7 +194,7 @@ class NodeDriver:
         self._computer.cancel_timer(self._calling_line(), self._label_of(name))
 
     def store(self, values: dict[str, object]) -> None:
-        # `str.__str__` gives a plain string, even if she has passed a subclass of `str`.
+        # `str.__str__` returns a plain string, even for a `str` subclass.
         packed_values = {str.__str__(name): self._pack(value) for name, value in values.items()}
         self._computer.store(Store(self._calling_line(), list(packed_values), packed_values))
 
@@ -244,7 +245,7 @@ class NodeDriver:
             self.monitor.refuse("timer", sentence)
         if label is None:
             label = describe(str.__str__(name) if isinstance(name, str) else name)
-            while label in self._timer_names:  # as for two objects of one class
+            while label in self._timer_names:  # two instances of a class may have the same description
                 label += "'"
             self._timer_labels[name] = label
         self._timer_names[label] = name
@@ -263,6 +264,6 @@ def plain_copy(content: dict[str, Any]) -> dict[str, Any]:
 
 @lru_cache(maxsize=1024)
 def _checked(packed: bytes) -> bytes:
-    """A tuple as the key of a dict can be packed, but not unpacked. The cache also lets equal messages share memory."""
+    """A tuple used as a dict key can be packed, but not unpacked. The cache also lets equal messages share memory."""
     unpack(packed)
     return packed

@@ -1,10 +1,10 @@
-"""The two changes that Coreto makes to the syntax tree of the learner's file before it runs the file.
+"""Rewrites the solution's syntax tree in two ways before it runs.
 
 - `for x in items` becomes `for x in __ordered__(items)`. Python orders a set of objects by their addresses, so the same
-  seed would not always give the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's own
-  order, because the child process that runs her code has a fixed hash seed.
-- Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise her code could
-  swallow the `MemoryError` with which it meets the limit on memory.
+  seed would not always produce the same run. Such a set is sorted instead. Sets of numbers and strings keep Python's
+  own order, because the child process that runs the solution has a fixed hash seed.
+- Each `except` clause begins with `__caught__()`, which passes the exception to the `Monitor`. Otherwise the solution
+  could swallow the `MemoryError` raised at the memory limit.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ _STABLE_TYPES: set[type] = {bool, int, float}
 """Their values have the same hash in every process."""
 if not sys.flags.hash_randomization:
     _STABLE_TYPES |= {str, bytes}
-if sys.version_info >= (3, 12):  # before, the hash of None is its address
+if sys.version_info >= (3, 12):  # in older versions, None hashes by address
     _STABLE_TYPES.add(type(None))
 
 
 def rewrite(tree: ast.Module) -> None:
-    """Insert the calls of `inserted_functions`. Every line keeps its number."""
+    """Insert the calls to `inserted_functions`. Every line keeps its number."""
     for node in list(ast.walk(tree)):
         if isinstance(node, ast.For | ast.comprehension):
             node.iter = _call("__ordered__", node.iter, node.iter)
@@ -44,7 +44,7 @@ def inserted_functions(monitor: Monitor) -> dict[str, Callable[..., object]]:
 
 
 def _call(function: str, location: ast.expr | ast.stmt, *arguments: ast.expr) -> ast.Call:
-    """Return the tree of a call of `function`, with the line and column of `location`."""
+    """Return the tree of a call to `function`, with the line and column of `location`."""
     name = ast.copy_location(ast.Name(function, ast.Load()), location)
     return ast.copy_location(ast.Call(name, list(arguments), []), location)
 
@@ -69,7 +69,7 @@ def _has_stable_hash(value: object) -> bool:
     if isinstance(value, tuple | frozenset):
         return all(map(_has_stable_hash, value))
     if isinstance(value, Enum):
-        return str in _STABLE_TYPES  # the hash is that of its name or its value
+        return str in _STABLE_TYPES  # an enum member hashes by name or value
     if dataclasses.is_dataclass(value) and type(value).__hash__ is not object.__hash__:
         return all(_has_stable_hash(getattr(value, field.name, None)) for field in dataclasses.fields(value))
     return False

@@ -1,9 +1,9 @@
-"""Detects that a learner's nodes share memory, for example through a global list or a class attribute.
+"""Detects when a student's nodes share memory, for example through a global list or a class attribute.
 
-All nodes run in one process, so they could agree through such a variable, which real nodes cannot. After her file has
-loaded, a `Snapshot` notes the contents of every object that her module can reach: through globals, classes, default
-arguments, closures, slots and containers. The nodes themselves are created later, so they are not in it. If anything in
-the snapshot differs after a run, a node has changed shared memory.
+All nodes run in one process, so they could agree through such a variable, which real nodes cannot. After the solution
+has loaded, a `Snapshot` records the contents of every object that its module can reach: through globals, classes,
+default arguments, closures, slots and containers. The nodes themselves are created later, so they are not in it. If
+anything in the snapshot differs after a run, a node has changed shared memory.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ from coreto.exercises.node import Node
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
 """Immutable types that contain no other objects."""
 _TRANSPARENT_MODULES = ("builtins", "collections", "itertools", "types", "_collections", "array", "graphlib")
-"""The snapshot looks inside objects of her own classes, and of classes from these modules. Other objects, such as a
-logger, change their internal caches although her code shares nothing."""
+"""The snapshot looks inside objects of the student's classes, and of classes from these modules. Other objects, such as
+a logger, change their internal caches even if the solution shares nothing."""
 _FROZEN = (tuple, frozenset, property, staticmethod, classmethod, BuiltinFunctionType, GetSetDescriptorType)
 """Objects of exactly these types always hold the same parts."""
 _UNSET = object()
 
 Part = tuple[str | None, object]
-"""An object inside another, and its name in her code if it has one of its own."""
+"""A nested object, and its name in the solution if it has one."""
 
 
 class Variable(NamedTuple):
@@ -68,7 +68,7 @@ class Snapshot:
         """For each object: the name of the variable through which it was reached, a function that reads its contents,
         and its contents at the start."""
         self._namespaces: list[tuple[str, Mapping[str, object], dict[str, object]]] = []
-        """For her module, her classes and `Node`: the live attributes, and a copy of them from the start."""
+        """For the solution's modules and classes, and `Node`: the live attributes, and a copy of the initial ones."""
         self._seen: dict[int, object] = {}
         self._viewed: list[object] = []
         """What `_views` held when everything was last found unchanged."""
@@ -119,7 +119,7 @@ class Snapshot:
             return value.__name__ in self._modules
         return value is Node or (isinstance(value, type) and self._is_hers(value))
 
-    def _note(self, variable: Variable, value: Any) -> Iterator[Part]:  # noqa: ANN401 -- any object of hers
+    def _note(self, variable: Variable, value: Any) -> Iterator[Part]:  # noqa: ANN401 -- any object in the solution
         """Record an object's contents, and yield them."""
         if self._is_namespace(value):
             self._namespaces.append((variable.module, vars(value), dict(vars(value))))
@@ -142,7 +142,7 @@ class Snapshot:
 
     def _parts_of_function(self, function: FunctionType) -> Iterator[Part]:
         if all(function.__globals__ is not vars(module) for module in self._modules.values()):
-            if hasattr(function, "__wrapped__"):  # as a cached function of hers has
+            if hasattr(function, "__wrapped__"):  # for example, a cached function in the solution
                 yield None, vars(function)
             return
         code = function.__code__
@@ -168,8 +168,8 @@ def _first_changed(records: list[_Record]) -> Variable | None:
     return next((variable for variable, read, at_start in records if not _are_same(read(), at_start)), None)
 
 
-def _contents_of(value: Any) -> list[object]:  # noqa: ANN401 -- any object of hers
-    """Return what an object holds directly. No method of hers is called."""
+def _contents_of(value: Any) -> list[object]:  # noqa: ANN401 -- any object in the solution
+    """Return an object's direct contents, without calling the student's methods."""
     kind = type(value)
     contents: list[object] = []
     if isinstance(value, dict):

@@ -1,7 +1,7 @@
-"""Loads the learner's file and its helpers, and turns whatever goes wrong in them into a sentence with a line.
+"""Loads the solution and its helpers, and turns their errors into messages with line numbers.
 
-This is no sandbox: her file runs with her rights, like any program that she starts. The rules here only keep a run
-repeatable, and keep the nodes apart.
+This is not a sandbox: the file runs with the user's permissions, like any other program. These rules only keep runs
+deterministic and nodes isolated.
 """
 
 from __future__ import annotations
@@ -54,13 +54,13 @@ ACTION_FORMS = {
     "now": "self.now()",
     "report": "self.report(name=value)",
 }
-"""The right way to call each method of `Node`, for the message after a call with wrong arguments."""
+"""The correct way to call each `Node` method, shown after a call with the wrong arguments."""
 MODULE_NAME = "__solution__"
 ERROR_CHARACTERS_MAX = 300
 
 
 class Solution:
-    """The learner's file, ready to run. Raises `FailureError` if the file cannot be used."""
+    """The student's file, ready to run. Raises `FailureError` if the file cannot be used."""
 
     def __init__(self, path: Path, source: str, monitor: Monitor | None = None, terminal: TextIO | None = None) -> None:
         """Without a `monitor`, there are no limits and no helpers. Without a `terminal`, `print` and `breakpoint`
@@ -69,7 +69,7 @@ class Solution:
         self.source = source
         self.lines = source.split("\n")
         self.monitor = monitor or Monitor(path)
-        """Follows her code while it runs, and remembers a *refusal*: something forbidden that it has tried."""
+        """Tracks the running solution, and records a *refusal* if it tries something forbidden."""
         self.console = Console(self.monitor, terminal)
         self._sources = self.monitor.sources
         self._trees = {self._sources.main_file: self._parse(self._sources.main_file, source)}
@@ -78,9 +78,9 @@ class Solution:
             if tree := parse_or_none(helper.source):
                 self._trees[self._sources.file_name(helper.path)] = tree
         self.generator = LazyRandom(0)
-        """The source of the module `random` that her code imports. `NodeDriver` seeds it."""
+        """The generator behind the solution's `random` module. `NodeDriver` seeds it."""
         self._uuid_generator = LazyRandom(1)
-        """Separate, so that a call of `random.seed` can't make UUIDs collide."""
+        """Separate, so that a call to `random.seed` can't make UUIDs collide."""
         self.seeders: list[Callable[[int], None]] = [self.generator.seed_later]
         """Each takes the seed of the next handler call."""
         if self._imports("uuid"):
@@ -105,12 +105,12 @@ class Solution:
         self.node_class = self._find_node_class()
         self._check_handlers()
         self.shared_state = Snapshot(self._module, *self._loader.loaded_helpers)
-        """Her variables outside the nodes as they are after loading, for `check_nothing_is_shared`."""
+        """The state outside the nodes right after loading, for `check_nothing_is_shared`."""
 
     def failure_of(self, error: BaseException) -> Failure:
-        """Explain an exception that came out of her code.
+        """Explain an exception raised by the solution.
 
-        If she did something forbidden earlier (`Monitor.refusal`), that is reported instead, even if she caught it.
+        An earlier forbidden action (`Monitor.refusal`) is reported instead, even if the solution caught its exception.
         """
         self.monitor.note_error(error)
         if refusal := self.monitor.take_refusal():
@@ -162,7 +162,7 @@ class Solution:
         return self._find_line(partial(_line_of_definition, name=name), module)
 
     def handler_lines(self) -> set[int]:
-        """Return the lines of the four handlers, without those of the methods that they call."""
+        """Return the lines of the four handlers, excluding the methods that they call."""
         return {
             self._sources.line(file_name, number)
             for file_name, tree in self._trees.items()
@@ -197,7 +197,7 @@ class Solution:
                 return ast.parse(source)
         except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
             reason = error.msg if isinstance(error, SyntaxError) else error
-            version = "{}.{}".format(*sys.version_info)  # her own Python may be newer than the packaged program's
+            version = "{}.{}".format(*sys.version_info)  # the student's Python may be newer than the packaged one
             sentence = _("Python {version} cannot read this: {reason}", version=version, reason=reason)
             number = getattr(error, "lineno", None)
             if number is None and file_name != self._sources.main_file:
@@ -205,13 +205,13 @@ class Solution:
             _fail("syntax", sentence, number and self._sources.line(file_name, number))
 
     def _execute(self, module: ModuleType, path: Path, source: str) -> None:
-        """Run a file's top level, with builtins that control its imports and refuse files and the keyboard."""
+        """Run a file's top level, with builtins that control its imports and block file and keyboard access."""
         file_name = self._sources.file_name(path)
         tree = self._parse(file_name, source)
         vars(module).update(__file__=str(path.absolute()), __builtins__=self._builtins)
         # The debugger shows these lines. It could not read a file in an old Windows encoding itself.
         linecache.cache[file_name] = (0, None, [f"{line}\n" for line in source.split("\n")], file_name)
-        # Inserts calls that make the order of loops repeatable, and show the monitor the exceptions that she catches.
+        # Insert calls that make loop order deterministic and report caught exceptions to the monitor.
         rewrite(tree)
         with warnings.catch_warnings(action="ignore"):
             exec(tagged_with_file(compile(tree, file_name, "exec", dont_inherit=True)), vars(module))
@@ -249,11 +249,11 @@ class Solution:
                 self._execute(self._module, self.path, self.source)
         except BaseException as error:
             raise FailureError(self.failure_of(error)) from None
-        if refusal := self.monitor.take_refusal():  # her code has caught the exception of a refusal
+        if refusal := self.monitor.take_refusal():  # the solution caught the `Misuse`
             raise FailureError(refusal)
 
     def _find_node_class(self) -> type[Node]:
-        """Return her subclass of `Node`. An imported one counts only if the main file defines none."""
+        """Return the student's subclass of `Node`. An imported one counts only if the main file defines none."""
         classes = [value for value in vars(self._module).values() if isinstance(value, type)]
         node_classes = [value for value in dict.fromkeys(classes) if issubclass(value, Node) and value is not Node]
         node_classes = [value for value in node_classes if value.__module__ == MODULE_NAME] or node_classes
@@ -268,7 +268,7 @@ class Solution:
         return leaves[0]
 
     def _check_handlers(self) -> None:
-        """Fail for a misspelt handler, wrong parameters, or a method `on_…` that nothing calls."""
+        """Fail for a misspelt handler, wrong parameters, or an `on_…` method that nothing calls."""
         # A library may offer methods that this solution has no use for.
         own_names = [
             name for name in dir(self.node_class) if not hasattr(Node, name) and not self._is_from_library(name)
@@ -276,7 +276,7 @@ class Solution:
         program = ast.Module([statement for tree in self._trees.values() for statement in tree.body], [])
         for name in HANDLERS:
             handler, model = getattr(self.node_class, name), getattr(Node, name)
-            if handler is model:  # she has not overridden it; perhaps under a similar name
+            if handler is model:  # not overridden, but the name may be misspelt
                 for misspelt in difflib.get_close_matches(name, own_names, n=1, cutoff=0.85):
                     sentence = _("Nothing calls {wrong}. Did you mean {right}?", wrong=misspelt, right=name)
                     _fail("handler", sentence, self.line_of(misspelt))

@@ -1,7 +1,7 @@
-"""Answers questions about a learner's file by reading its source, without running it.
+"""Answers questions about a student's file by reading its source, without running it.
 
-Most answers give an error message its line: the loop that never ends, or the call that makes a run unrepeatable. The
-last functions help to sort the files that a class has handed in.
+Most functions find the line for an error message: the loop that never ends, or the call that makes a run unrepeatable.
+The last functions help to sort the files that a class has handed in.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Iterator
 
 LOOKUPS_BY_NAME = ("getattr", "methodcaller", "attrgetter", "vars", "dir", "__dict__", "__getattribute__")
-"""With one of these she may call a method without writing its name, as in `getattr(self, "on_" + kind)`."""
+"""These can call a method without spelling out its name, as in `getattr(self, "on_" + kind)`."""
 
 
 def parse_or_none(source: str) -> ast.Module | None:
@@ -24,7 +24,7 @@ def parse_or_none(source: str) -> ast.Module | None:
 
 
 def is_never_called(tree: ast.Module, method_name: str) -> bool:
-    """Whether the file defines this method, and certainly does not use it outside the method itself."""
+    """Whether the file defines this method, and definitely never uses it outside the method itself."""
     functions = [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
     definitions = [function for function in functions if function.name == method_name]
     if not definitions or any(definition.decorator_list for definition in definitions):
@@ -45,9 +45,9 @@ def line_of_member(tree: ast.Module, name: str) -> int | None:
 
 
 def line_of_unseeded_chance(tree: ast.Module) -> int | None:
-    """Return the first line that gets random numbers which the run's seed does not decide, as from `random.Random()`.
+    """Return the first line that uses randomness that the seed doesn't control, such as `random.Random()`.
 
-    Without such a line, return the first call of `id` or `hash`, whose results can differ between runs too.
+    Without such a line, return the first call to `id` or `hash`, whose results can differ between runs too.
     """
     calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
     lines = list(_unseeded_generator_lines(calls))
@@ -73,7 +73,7 @@ def _name_of(node: ast.AST) -> str | None:
 
 
 def line_of_loop(source: str, lines: set[int]) -> int:
-    """Return the first line of the innermost loop around all `lines`, at which a handler was seen while it hung.
+    """Return the start of the innermost loop around all the `lines` at which a hanging handler was sampled.
 
     An endless `while` spends most of its time in the `for` loops inside it, so a `while` is preferred to them. If no
     loop of the function contains all the lines, return the first of the lines.
@@ -103,7 +103,7 @@ def imported_names(source: str) -> set[str]:
 
 
 def may_have_node(source: str) -> bool:
-    """Whether a file seems meant as a solution, also one with a syntax error. It is not run to find out."""
+    """Guess whether a file is meant as a solution, without running it. This works despite syntax errors."""
     tree = parse_or_none(source)
     if tree is None:
         return re.search(r"coreto\b.*\bNode\b|\(\s*Node\s*\)|\bexercise\s*=", source) is not None

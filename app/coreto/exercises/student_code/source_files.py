@@ -1,4 +1,4 @@
-"""Reads the learner's code from a Python file or a Jupyter notebook."""
+"""Reads the student's code from a Python file or a Jupyter notebook."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from coreto.texts.user_text import UnreadableError, as_typed, read_file
 
 FILE_BYTES_MAX = 200_000
 NOTEBOOK_BYTES_MAX = 20_000_000
-"""A notebook also holds its output, with pictures."""
+"""A notebook also contains its output, including images."""
 PYTHON_ENDINGS = (".py", ".py.txt")
 """Notepad may add `.txt` to the name of a file that it saves."""
 NOTEBOOK_ENDING = ".ipynb"
 _PYTHON_CELL_MAGICS = ("%%writefile", "%%file", "%%time", "%%capture")
 """A cell that begins with one of these still contains Python. Other `%%` cells, such as `%%bash`, are skipped."""
 _NOTEBOOK_COMMAND = re.compile(r"^(?=!|%%?[a-z])", re.MULTILINE)
-"""The start of a line such as `!coreto simulate` or `%pip install`, which is no Python."""
+"""The start of a line such as `!coreto simulate` or `%pip install`, which isn't Python."""
 _OTHER_LANGUAGES = {
     ".c": "C", ".cc": "C++", ".cpp": "C++", ".cs": "C#", ".dart": "Dart", ".erl": "Erlang", ".ex": "Elixir",
     ".go": "Go", ".hs": "Haskell", ".java": "Java", ".jl": "Julia", ".js": "JavaScript", ".kt": "Kotlin",
@@ -30,7 +30,7 @@ _OTHER_LANGUAGES = {
 
 
 def other_language_sentence(paths: Iterable[Path]) -> str | None:
-    """Name the first of these files whose ending belongs to another programming language."""
+    """Name the first of these files whose extension belongs to another programming language."""
     for path in paths:
         if name := _OTHER_LANGUAGES.get(path.suffix.lower()):
             return _("{file} is written in {name}. A solution must be in Python.", file=path.name, name=name)
@@ -55,7 +55,7 @@ def _read_code(path: Path) -> str:
 
 
 def _code_of(notebook: str) -> str:
-    """Join the cells of Python code. A cell's source is a string, or a list of its lines."""
+    """Join the Python cells. A cell's source is a string, or a list of its lines."""
     try:
         cells = ["".join(cell["source"]) for cell in json.loads(notebook)["cells"] if cell["cell_type"] == "code"]
     except (ValueError, TypeError, KeyError, RecursionError):

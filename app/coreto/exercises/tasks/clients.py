@@ -23,9 +23,9 @@ from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 CLIENT_REQUESTS_MAX = 1000
-"""For all clients of one run together."""
+"""The total for all clients in one run."""
 PAUSE_SECONDS_MAX = 300
-"""For all pauses of one client together."""
+"""The total for all of one client's pauses."""
 REFUSAL_SECONDS = 0.25
 """How long a client takes to notice that a node is down. Without this, a retry loop would stop virtual time."""
 _FINISHED = object()

@@ -1,7 +1,7 @@
-"""An *exercise file* is a teacher's own exercise (docs/en/exercises/own-exercise.md). This module has it as text.
+"""An *exercise file* is a teacher's own exercise (docs/en/exercises/own-exercise.md). This module holds its source.
 
 The command reads it once, and sends the text to each worker, where `loader` runs it. So no file in a hand-in can take
-its place. Whatever goes wrong in it is a `Failure` with the rule `EXERCISE_MISTAKE`, which fails no student.
+its place. Any error in it is a `Failure` with the rule `EXERCISE_MISTAKE`, which never counts against a student.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ SENTENCE_CHARACTERS_MAX = 500
 
 
 class ExerciseFile(NamedTuple):
-    """The path as the user has typed it, and the file's text."""
+    """The path as the user typed it, and the file's text."""
 
     path: Path
     source: str
@@ -64,7 +64,7 @@ class ExerciseFile(NamedTuple):
 
     @property
     def seems_exercise(self) -> bool:
-        """Whether the file seems meant as an exercise, also one with a syntax error. It is not run to find out."""
+        """Guess whether the file is meant as an exercise, without running it. This works despite syntax errors."""
         return sum(self.line_of(name) is not None for name in FORMS) > 1
 
     def line_of(self, name: str) -> int | None:

@@ -1,4 +1,4 @@
-"""Turns the name of one of our exercises, or a teacher's exercise file, into an `Exercise`.
+"""Turns a built-in exercise's name, or a teacher's exercise file, into an `Exercise`.
 
 Loading a file runs its code, so only a worker may do it. A mistake in the file raises `FailureError`.
 """
@@ -101,7 +101,7 @@ def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:
 
 
 def _check_imports(file: ExerciseFile, file_name: str, tree: ast.Module) -> None:
-    """The teacher's Python may have modules that her students' packaged program lacks."""
+    """The teacher's Python may have modules that the students' packaged program lacks."""
     allowed = {*STANDARD_MODULES, *(name.partition(".")[0] for name in file.library)}
     if file_name != file.file_name:  # a library may extend `Node`
         allowed.add("coreto")

@@ -1,4 +1,4 @@
-"""What the checks of an exercise file see of a run. Its attributes are public, so their names never change."""
+"""A run as a task's checks see it. Its attributes are public, so their names never change."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class CheckFailed(BaseException):
 
 @dataclass(frozen=True)
 class ObservedRun:
-    """The run so far. Each check gets lists of its own, with the events in their order."""
+    """The run so far. Each check gets its own lists, with the events in order."""
 
     nodes: list[int]
     up: list[int]

@@ -28,7 +28,7 @@ class ClientScript(NamedTuple):
 
 
 class Workload:
-    """The result of one call of `requests`. Its clients are generators, so they can serve only one run."""
+    """The result of one call to `requests`. Its clients are generators, so they can serve only one run."""
 
     def __init__(self, file: ExerciseFile, function: Callable[..., object], seed: int, nodes: range) -> None:
         self.requests: list[Request] = []

@@ -1,6 +1,6 @@
 """Judges the exercise files of a whole class, several at a time, for `coreto simulate FOLDER`.
 
-Each file has its own child process, so an endless loop or a crash in one stops no other.
+Each file has its own child process, so an endless loop or a crash in one doesn't affect the others.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from coreto.exercises.workers.worker_process import PYTHON_ENDED
 from coreto.texts import _
 
 STEPS_PER_SEED = 150_000
-"""Calls of handlers that one file may use for each seed. The slowest of our own solutions needs about a fortieth."""
+"""Handler calls allowed per file and seed. Our slowest solution needs about 1/40 of this."""
 SECONDS_PER_SEED = 18
-"""Processor time for each seed. It is so generous that only a file with very slow handlers meets this limit first."""
+"""CPU time allowed per seed. Only a file with very slow handlers hits this limit first."""
 SEEDS_MIN = 200
 """A search of fewer seeds gets the limits of this many, because shrinking a failure takes work too."""
 NOT_JUDGED = "not-judged"
@@ -41,7 +41,7 @@ class HandIn(NamedTuple):
     name: str
     source: str
     problem: str = ""
-    """Why it cannot be read, if it cannot."""
+    """The reason, if the file can't be read."""
     helpers: Helpers = NO_HELPERS
 
     def explain(self, failure: Failure, failed_run: FailedRun | None = None) -> str:
@@ -96,7 +96,7 @@ def judge_class(
     on_verdict: Callable[[FileVerdict], None],
     on_progress: Callable[[list[FileVerdict]], None] | None = None,
 ) -> list[FileVerdict]:
-    """Return the verdicts in the order of the files. `on_progress` gets them all, unfinished, after each level."""
+    """Return the verdicts in file order. `on_progress` gets them all, unfinished, after each level."""
     limits = unattended_limits(assignment.seeds)
     verdicts = [FileVerdict(hand_in.name) for hand_in in hand_ins]
     futures: list[Future[FileVerdict]] = []

@@ -1,14 +1,15 @@
-"""Stops a learner's code that loops forever or uses too much memory, and names the line at which it did.
+"""Stops a solution that loops forever or uses too much memory, and reports the line responsible.
 
-Her code runs in the main thread of a child process (`worker`). The thread of `Watchdog` samples that thread's stack 20
-times a second. At a limit, it reports her line and ends the whole process, because she could catch an exception.
+The solution runs in the main thread of a child process (`worker`). The `Watchdog` thread samples that thread's stack 20
+times a second. At a limit, it reports the current line and ends the whole process, because the solution could catch an
+exception.
 
 The watchdog's thread cannot run during one long call into C, such as `sum(itertools.count())`. Two *backstops* work
 without Python:
 
 - The operating system refuses memory a little above the limit (Linux and Windows do).
 - The watchdog keeps resetting a timer. If that timer expires, `faulthandler` prints the stack and ends the process. The
-  timer counts processor time, but real time on Windows.
+  timer counts CPU time, but wall-clock time on Windows.
 """
 
 from __future__ import annotations
@@ -40,19 +41,19 @@ from coreto.texts import _
 
 MIB = 1 << 20
 SPARE_MIB = 384
-"""The operating system's limit on memory is this much higher than the watchdog's. It also counts memory that is only
+"""The operating system's memory limit is this much higher than the watchdog's. It also counts memory that is only
 reserved, and the watchdog needs some to write its report."""
 SAMPLE_SECONDS = 0.05
 GROWTH_MIB = 4
-"""If memory grows by more than this between two samples, the kernel's time in between does not count as her time.
-Otherwise, where allocating is slow, a list that grows without end would be reported as an endless loop."""
+"""If memory grows by more than this between two samples, the kernel's time in between isn't charged to the solution.
+Otherwise, where allocating is slow, a list that grows without bound would be reported as an endless loop."""
 BACKSTOP_SECONDS = 3.0 if sys.platform == "win32" else 0.5
-"""The backstop's timer is this much longer than the limit of a handler, so that the watchdog normally comes first."""
+"""The backstop's timer is this much longer than the handler limit, so that the watchdog normally fires first."""
 WAITING_SECONDS_MAX = 180
-"""Real seconds for which one handler may block without using the processor. This applies only if `Limits.total_seconds`
-is set, as it is when a whole class is judged."""
+"""Wall-clock seconds that one handler may block without using the CPU. This applies only if `Limits.total_seconds` is
+set, as it is when a whole class is judged."""
 EXERCISE_RUN_SECONDS = 30
-"""Processor time for all calls of a teacher's code in one run. Each call has the limit of a handler."""
+"""Total CPU time for a task's code in one run. Each call also has the same limit as a handler."""
 RECORD_BYTES = 250
 """Roughly what the record of a run needs for each step and each action, without its payload."""
 QUIT_STATUS = 130
@@ -63,14 +64,14 @@ fails."""
 
 
 class Limits(NamedTuple):
-    """What her code may use. A handler of our own solutions takes less than a millisecond."""
+    """A solution's resource limits. In our own solutions, a handler takes less than a millisecond."""
 
     handler_seconds: float = 3.0
     memory_mib: int = 1024
     total_seconds: float = float("inf")
-    """Processor time of one process. Since that depends on the computer, `total_steps` should end a search first."""
+    """CPU time per process. Since that depends on the computer, `total_steps` should end a search first."""
     total_steps: float = float("inf")
-    """Calls of her handlers in one process."""
+    """Handler calls per process."""
 
     def time_failure(self, line: int | None) -> Failure:
         sentence = _(
@@ -135,25 +136,26 @@ class Watchdog(Monitor):
         """The time that the teacher's code has used in this run, estimated from the samples."""
         self._exercise_call: FrameType | None = None
         self._exercise_call_seconds = 0.0
-        """The outermost frame of her last sampled call, and that call's share of the time."""
+        """The outermost frame of the task's last sampled call, and that call's share of the time."""
         self._sampled_at = time.process_time()
         self._is_parent_alive = _parent_probe()
         self._step_count = 0
-        """Handlers that were called in all finished runs."""
+        """Total handler calls in finished runs."""
         self._ending = threading.Lock()
         """Both threads may call `_end`. The lock lets only the first one report."""
         self._is_resting = False
-        """True while she is at the debugger's prompt, where no time counts."""
+        """True at the debugger prompt, where time doesn't count."""
         self._watched_step: Step | None = None
         self._watched_since = 0.0
-        """The processor time at which `_watched_step` was first sampled."""
+        """The CPU time at which `_watched_step` was first sampled."""
         self._memory = 0
         self._system_seconds = 0.0
-        """The peak memory in bytes, and the kernel's processor time, at the previous sample."""
+        """The peak memory in bytes, and the kernel's CPU time, at the previous sample."""
         self._sample_count = 0
-        """How many samples in a row have found her code in `_watched_step`."""
+        """How many samples in a row have found the solution in `_watched_step`."""
         self._lines_by_frame: dict[FrameType, set[int]] = {}
-        """Her frames that were on the stack in every recent sample, innermost first, and the lines seen in each."""
+        """The solution's frames that were on the stack in every recent sample, innermost first, and the lines seen in
+        each."""
 
     def start(self, stack_file: IO[bytes]) -> None:
         """`stack_file` receives the stack if the process crashes, or the timer ends it."""
@@ -202,7 +204,7 @@ class Watchdog(Monitor):
     def _watch(self) -> None:
         while self._is_parent_alive():
             time.sleep(SAMPLE_SECONDS)
-            with suppress(MemoryError):  # her code will get a MemoryError too, and `note_error` reports that
+            with suppress(MemoryError):  # the solution will get a MemoryError too, which `note_error` reports
                 self._reset_backstop()
                 self._sample()
         self.quit()
@@ -213,8 +215,8 @@ class Watchdog(Monitor):
         if memory > self._memory + GROWTH_MIB * MIB:
             self._watched_since += system_seconds - self._system_seconds
         self._memory, self._system_seconds = memory, system_seconds
-        # From `Monitor`: `step` is the latest call of a handler, and `frames_in` keeps only the frames of her file,
-        # innermost first. So no frames means that none of her code is running.
+        # From `Monitor`: `step` is the latest handler call, and `frames_in` keeps only the solution's frames, innermost
+        # first. An empty list means that the solution isn't running.
         step = self.step
         innermost_frame = sys._current_frames().get(threading.main_thread().ident or 0)
         if self._exercise_file is not None:
@@ -226,7 +228,7 @@ class Watchdog(Monitor):
             self._end(self._limits.total_failure())
         if math.isfinite(self._limits.total_seconds) and self._sample_count * SAMPLE_SECONDS > WAITING_SECONDS_MAX:
             self._end(self._limits.waiting_failure())
-        # A handler's time counts from the first of an unbroken series of samples that find her code in the same step.
+        # A handler is timed from the first of the consecutive samples that find the solution in the same step.
         if self._is_resting or not frames or step is not self._watched_step or not self._sample_count:
             self._restart_count(step)
         if frames:
@@ -245,7 +247,7 @@ class Watchdog(Monitor):
         line = file.sources.line_of_frame(frames[0])
         if self._memory > self._limits.memory_mib * MIB:
             self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
-        # Code that waits uses no processor time, but must reach the limit after `WAITING_SECONDS_MAX` too.
+        # Code that waits uses no CPU time, but must reach the limit after `WAITING_SECONDS_MAX` too.
         seconds_min = self._limits.handler_seconds * SAMPLE_SECONDS / WAITING_SECONDS_MAX
         seconds = max(self._sampled_at - previous_time, seconds_min)
         if frames[-1] is not self._exercise_call:
@@ -293,8 +295,8 @@ class Watchdog(Monitor):
 
     def _end(self, failure: Failure) -> NoReturn:
         with self._ending:
-            # `refusal` is set if her code did what a node cannot do, and got a `Misuse` for it. If her loop keeps
-            # catching that exception, it is the real cause.
+            # `refusal` is set if a forbidden action raised `Misuse`. If the solution's loop keeps catching that
+            # exception, the refusal is the real cause.
             self._report(self.refusal or failure)
             os._exit(1)
 
@@ -321,12 +323,12 @@ def _recorded_bytes(steps: list[Step]) -> int:
 
 
 def _parent_probe() -> Callable[[], bool]:
-    """Return a function that says whether the parent still runs. On Windows, `getppid` outlives the parent."""
+    """Return a function that checks whether the parent is still running. On Windows, `getppid` outlives the parent."""
     parent = os.getppid()
     if sys.platform == "win32":
         import _winapi
 
-        with suppress(OSError):  # then the end of the task pipe still ends us, after the running task
+        with suppress(OSError):  # otherwise we still exit when the task pipe closes, after the current task
             handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, parent)
             return lambda: _winapi.WaitForSingleObject(handle, 0) == _winapi.WAIT_TIMEOUT
     return lambda: os.getppid() == parent

@@ -1,6 +1,6 @@
-"""Limits and measures the memory of this process, and measures that of the computer.
+"""Limits and measures this process's memory, and reads the computer's total.
 
-The child processes that run a learner's code use this (`limits`). Each function exists for Windows and for POSIX. The
+The child processes that run a student's code use this (`limits`). Each function exists for Windows and for POSIX. The
 Windows structures name only the fields that are used; the others are lumped together to keep the offsets right.
 """
 
@@ -55,20 +55,20 @@ if sys.platform == "win32":
         )
 
     def physical_memory() -> int:
-        """Return the bytes of the computer's memory."""
+        """Return the computer's total memory in bytes."""
         status = _MemoryStatus(size=ctypes.sizeof(_MemoryStatus))
         _kernel.GlobalMemoryStatusEx(ctypes.byref(status))
         return int(status.total_physical)
 
     def limit_memory(size: int) -> None:
-        """Let allocations beyond `size` bytes fail. Wine accepts the limit, and ignores it."""
+        """Make allocations beyond `size` bytes fail. Wine accepts the limit but ignores it."""
         job = ctypes.c_void_p(_kernel.CreateJobObjectW(None, None))
         limits = _JobLimits(flags=_LIMIT_PROCESS_MEMORY, process_memory=size)
         _kernel.SetInformationJobObject(job, _EXTENDED_LIMITS, ctypes.byref(limits), ctypes.sizeof(limits))
         _kernel.AssignProcessToJobObject(job, _THIS_PROCESS)
 
     def peak_memory() -> int:
-        """Return the most bytes that were in use at once."""
+        """Return the peak memory use in bytes."""
         counters = _MemoryCounters(size=ctypes.sizeof(_MemoryCounters))
         _kernel.K32GetProcessMemoryInfo(_THIS_PROCESS, ctypes.byref(counters), counters.size)
         return int(counters.peak_working_set)
@@ -77,20 +77,20 @@ else:
     import resource
 
     def physical_memory() -> int:
-        """Return the bytes of the computer's memory."""
+        """Return the computer's total memory in bytes."""
         return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 
     def limit_memory(size: int) -> None:
-        """Let allocations beyond `size` bytes fail, unless a lower limit is set. macOS refuses or ignores this."""
-        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a crash must leave no huge core dump in the folder
+        """Make allocations beyond `size` bytes fail, unless a lower limit is set. macOS refuses or ignores this."""
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a crash must not leave a huge core dump in the folder
         soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_AS)
         if soft_limit == resource.RLIM_INFINITY or soft_limit > size:
             with suppress(ValueError, OSError):
                 resource.setrlimit(resource.RLIMIT_AS, (size, hard_limit))
 
     def peak_memory() -> int:
-        """Return the most bytes that were in use at once."""
-        if sys.platform == "linux":  # `getrusage` would begin at the peak of the parent
+        """Return the peak memory use in bytes."""
+        if sys.platform == "linux":  # `getrusage` would inherit the parent's peak
             with suppress(OSError, IndexError), Path("/proc/self/status").open("rb", buffering=0) as file:
                 return int(file.read(4096).partition(b"VmHWM:")[2].split()[0]) * 1024
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

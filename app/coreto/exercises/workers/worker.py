@@ -1,9 +1,9 @@
-"""A child process that runs the learner's code, so that her endless loop or crash cannot take Coreto down.
+"""A child process that runs the student's code, so that an endless loop or crash cannot take Coreto down.
 
 The parent (`worker_process`) sends one pickled *task* at a time: a method of `Search`, and its arguments. The reply is
 that method's result, or else `Refused`, `Stopped` or `Crashed`.
 
-Tasks arrive on a pipe of their own, and replies leave as lines of standard error that begin with `REPLY_MARK`. So
+Tasks arrive on a dedicated pipe, and replies are written as lines on standard error that begin with `REPLY_MARK`. So
 standard input and output are free for the debugger, and the stack that Python prints at a crash reaches the parent too.
 """
 
@@ -47,7 +47,7 @@ class Setup(NamedTuple):
     limits: Limits
     language: str
     terminal_encoding: str | None = None
-    """Set only for the worker in which her `print` and `breakpoint` work. The others have no terminal."""
+    """Set only for the worker in which the student's `print` and `breakpoint` work. The others have no terminal."""
     exercise_file: ExerciseFile | None = None
     helpers: Helpers = NO_HELPERS
 
@@ -59,9 +59,9 @@ class Refused(NamedTuple):
 
 
 class Stopped(NamedTuple):
-    """The last reply of a worker whose limit on time or memory was exceeded.
+    """The last reply of a worker that exceeded its time or memory limit.
 
-    With the schedule and the number of the handler's call, another worker can replay the run up to that call.
+    With the schedule and the handler call's number, another worker can replay the run up to that call.
     """
 
     failure: Failure
@@ -87,7 +87,7 @@ def main() -> None:
         pass
     except Exception:
         _reply(replies, Crashed(traceback.format_exc()))
-    os._exit(0)  # a normal exit would run her `__del__` methods, which might hang
+    os._exit(0)  # a normal exit would run the student's `__del__` methods, which might hang
 
 
 def read_reply(line: bytes) -> Any:  # noqa: ANN401 -- whatever the task returns
@@ -120,12 +120,12 @@ def _run_tasks(setup: Setup, watchdog: Watchdog, tasks: IO[bytes], replies: IO[b
             _reply(replies, method(search, *arguments))
         except FailureError as error:
             _reply(replies, Refused(error.failure))
-        except MemoryError as error:  # her objects fill the memory, although the error came in Coreto's code
+        except MemoryError as error:  # the solution filled the memory, even though Coreto's code hit the error
             watchdog.note_error(error)
 
 
 def _load_solution(setup: Setup, watchdog: Watchdog) -> Solution:
-    """If the file was never meant as a solution in Python, say that instead of Python's error."""
+    """If the file was never meant to be a Python solution, report that instead of Python's error."""
     try:
         return Solution(setup.path, setup.source, watchdog, _terminal(setup.terminal_encoding))
     except FailureError as error:

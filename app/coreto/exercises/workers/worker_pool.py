@@ -1,7 +1,7 @@
-"""Tests the learner's file in child processes (*workers*), each of which takes the next seed that is waiting.
+"""Tests the solution in child processes (*workers*), each of which takes the next pending seed.
 
-A *task* is one call of a method of `Search` in a worker. The result of a seed depends on no other seed, and results are
-read in the order of the seeds. So the verdict is the same with any number of workers.
+A *task* is one `Search` method call in a worker. Seeds are independent, and their results are read in seed order. So
+the verdict is the same with any number of workers.
 
     with WorkerPool(path, source, jobs=2) as pool:
         failed_run = pool.test_level(1, range(200))
@@ -37,7 +37,7 @@ from coreto.exercises.workers.worker_process import LimitError, WorkerProcess
 from coreto.texts import language
 
 SEEDS_AHEAD = 4
-"""This many seeds for each worker are submitted in advance, so that one slow seed leaves no core idle."""
+"""Seeds submitted in advance per worker, so that one slow seed doesn't leave cores idle."""
 WAKE_SECONDS = 0.2
 """A long wait is split into waits of this length, because on Windows Ctrl-C does not interrupt one."""
 DEFAULT_LIMITS = Limits()
@@ -46,8 +46,8 @@ Result = TypeVar("Result")
 
 
 def default_jobs() -> int:
-    """Return the number of cores, or fewer if the memory is too small. Each worker counts with one and a half times its
-    memory limit."""
+    """Return the number of cores, or fewer if memory is short. Each worker is budgeted at 1.5 times its memory
+    limit."""
     cores = os.cpu_count() or 1
     if sys.platform == "linux":
         cores = len(os.sched_getaffinity(0))
@@ -62,7 +62,7 @@ def result_of(future: Future[Result]) -> Result:
 
 
 class WorkerPool:
-    """Its methods raise `FailureError` if the file cannot be judged. Workers start when they are needed."""
+    """Its methods raise `FailureError` if the file cannot be judged. Workers start on demand."""
 
     def __init__(
         self,
@@ -96,7 +96,7 @@ class WorkerPool:
             worker.close()
 
     def cancel(self) -> None:
-        """Let running and later calls raise `CancelledError`. Any thread may call this."""
+        """Make current and future calls raise `CancelledError`. Any thread may call this."""
         self._is_cancelled = True
         self._give_up_tasks()
         if self._debugged_worker is not None:
@@ -104,7 +104,7 @@ class WorkerPool:
 
     @cached_property
     def exercise(self) -> Exercise:
-        """The exercise that the learner's file solves. A worker must load the file to find that out."""
+        """The exercise that the solution solves. A worker must load the file to find that out."""
         exercise: Exercise = result_of(self._submit(Search.exercise_for_parent))
         return exercise
 
@@ -133,9 +133,9 @@ class WorkerPool:
         return average
 
     def debug(self, schedule: Schedule, terminal: TextIO) -> FailedRun | None:
-        """Run a schedule with her `print` and `breakpoint` working. Raise `KeyboardInterrupt` if she quits."""
+        """Run a schedule with `print` and `breakpoint` enabled. Raise `KeyboardInterrupt` if the student quits."""
         terminal.flush()
-        # Keep one worker for all levels. If her debugger commands come from a pipe, this worker may have buffered later
+        # Keep one worker for all levels. If debugger commands come from a pipe, this worker may have buffered later
         # ones already, and a new worker would never see them.
         if self._debugged_worker is None:
             setup = self._setup._replace(terminal_encoding=terminal.encoding or "utf-8")
@@ -157,11 +157,11 @@ class WorkerPool:
             for seed in seeds:
                 if on_seed is not None:
                     on_seed(seed)
-                # Most wrong solutions fail with the first seed. Test that one alone, so that only one process must
+                # Most wrong solutions fail on the first seed. Test that one alone, so that only one process has to
                 # start.
                 window = 1 if seed == seeds.start else self._jobs * SEEDS_AHEAD
                 while len(futures) < window and next_seed < seeds.stop:
-                    # The first seeds run twice, to check that her code behaves the same each time.
+                    # The first seeds run twice, to check that the solution behaves the same each time.
                     is_repeated = next_seed < seeds.start + REPEATED_SEEDS
                     futures.append(self._submit(Search.test_seed, level, next_seed, is_repeated))
                     next_seed += 1
@@ -231,7 +231,7 @@ def _descriptor_of(stream: TextIO) -> int:
 
 @contextmanager
 def _terminal_restored() -> Iterator[None]:
-    """Restore the terminal's settings afterwards. A debugger that is killed while it edits a line leaves echo off."""
+    """Restore the terminal's settings afterwards. A debugger that is killed during line editing leaves echo off."""
     if sys.platform == "win32" or not os.isatty(0):
         yield
         return

@@ -1,6 +1,6 @@
-"""The parent's side of one child process that runs the learner's code (`worker`).
+"""The parent's side of one child process that runs the student's code (`worker`).
 
-It starts the process, sends it tasks, and turns its unexpected end into a failure that names her line.
+It starts the process, sends it tasks, and turns an unexpected exit into a failure that names the solution's line.
 
 The worker needs a fixed hash seed, so that Python orders a set of strings in the same way in every run. Normally
 PYTHONHASHSEED sets that. The packaged program ignores this variable, and cannot have a fixed seed built in: its servers
@@ -33,13 +33,13 @@ from coreto.texts import _
 
 PACKAGED_NAME = "coreto-exercise"
 PYTHON_ENDED = "python-ended"
-"""The `Failure.rule` of a worker that crashed or was killed. The cause may lie outside her code."""
+"""The `Failure.rule` of a worker that crashed or was killed. The cause may lie outside the solution."""
 OUTPUT_LINES_MAX = 400
-"""How many of a dying worker's last lines are kept. Its dump of the stacks has up to 100 frames for each thread."""
+"""How many of a dying worker's last lines are kept. Its stack dump has up to 100 frames per thread."""
 
 
 class LimitError(FailureError):
-    """Raised if her code has ended its worker."""
+    """Raised if the solution killed its worker."""
 
     def __init__(self, stopped: Stopped) -> None:
         super().__init__(stopped.failure)
@@ -50,7 +50,8 @@ class WorkerProcess:
     """One thread at a time may give it tasks. Any thread may kill it."""
 
     def __init__(self, setup: Setup, terminal: int | None = None) -> None:
-        """`terminal` is the descriptor for her output. With it, the worker also shares our standard input."""
+        """`terminal` is the descriptor for the solution's output. With it, the worker also shares our standard
+        input."""
         self._setup = setup
         reading_end, writing_end = os.pipe()
         self._tasks = os.fdopen(writing_end, "wb")
@@ -61,9 +62,9 @@ class WorkerProcess:
         self._has_setup = False
 
     def call(self, method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401 -- what the method returns
-        """Call a method of `Search` in the worker, and return its result.
+        """Call a `Search` method in the worker, and return its result.
 
-        Raise `FailureError` if the method does, or `KeyboardInterrupt` if she quits the debugger.
+        Raise `FailureError` if the method does, or `KeyboardInterrupt` if the student quits the debugger.
         """
         with suppress(OSError):
             # If the worker has died, these writes fail, and `_receive` finds out why.
@@ -152,16 +153,16 @@ def _start(tasks: int, terminal: int | None) -> subprocess.Popen[bytes]:
 
 
 def _program() -> tuple[list[str], dict[str, str]]:
-    """Return the command that starts a worker, and the variables that it needs."""
+    """Return the command that starts a worker, and the environment variables that it needs."""
     if folder := getattr(sys, "_MEIPASS", None):  # the packaged program's folder, set by PyInstaller
         name = f"{PACKAGED_NAME}.exe" if sys.platform == "win32" else PACKAGED_NAME
         return [str(Path(folder, name))], {"PYINSTALLER_RESET_ENVIRONMENT": "1"}
-    variables = {"PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""}  # her `assert` must run
+    variables = {"PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""}  # the student's `assert` must run
     python = sys.executable
     if sys.platform == "win32":  # in a virtual environment, python.exe only starts the process that we must kill
         python = getattr(sys, "_base_executable", python)
         variables["__PYVENV_LAUNCHER__"] = sys.executable
-    # -P keeps the current folder off the import path, where her own random.py would replace Python's. It is left out
-    # only if that folder is the one from which `coreto` itself is imported.
+    # -P keeps the current folder off the import path, where a student's random.py would replace Python's. It is left
+    # out only if that folder is the one from which `coreto` itself is imported.
     is_beside_source = Path("coreto").resolve() == Path(__file__).resolve().parents[2]
     return [python, *([] if is_beside_source else ["-P"]), "-m", "coreto.exercises"], variables
