@@ -9,6 +9,7 @@ from coreto.exercises.explaining.abridging import abridged
 from coreto.exercises.explaining.counterexample import ToldEvent, ToldNode, ToldStep, tell, tell_story
 from coreto.exercises.explaining.drawing import draw, draw_story
 from coreto.exercises.explaining.story import story_of
+from coreto.exercises.trace import Failure, Run, Step, StepKind
 from tests.support.exercises import first_failure, solution_text
 
 BUGS = {
@@ -130,3 +131,14 @@ def test_latest_writes_behind_a_relayed_answer_are_drawn_even_if_their_lines_rep
 @pytest.mark.parametrize(("is_decisive", "heading"), [(True, "what happened"), (False, "the cause may be elsewhere")])
 def test_closing_table_says_when_it_lists_only_symptoms(is_decisive, heading):
     assert heading in next(draw_story([ToldEvent(1, "7", "node 1 reports", is_decisive)], 80))
+
+
+def test_closing_table_lists_the_last_restart_of_a_named_node_with_its_lines():
+    write, read = Step(1, StepKind.REQUEST, 1, {"write": 7}), Step(5, StepKind.REQUEST, 2, {})
+    earlier, last, unrelated, too_late = (
+        Step(time, StepKind.RESTART, node, lines=(8, 9)) for time, node in ((2, 1), (3, 1), (4, 3), (6, 1))
+    )
+    failure = Failure("check_end:1", "A write was lost.", evidence=(write, read))
+    story = story_of(Run([write, earlier, last, unrelated, read, too_late], failure, 6), "")
+    assert [event.step for event in story] == [write, last, read]
+    assert story[1].sentence == "node 1 restarts, with only what it had stored (lines passed: 8-9)"

@@ -26,9 +26,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.exercises.explaining.disk_copies import DiskCopies
-from coreto.exercises.source_map import (
-    code_at,
-)
+from coreto.exercises.source_map import code_at
 from coreto.exercises.student_code.node_driver import unpack
 from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
@@ -76,7 +74,8 @@ def story_of(run: Run, source: str) -> list[Event]:
     elif run.failure.rule in ELECTION_RULES:
         events = list(teller.election_events())
     elif run.failure.is_from_judge:
-        return list(_evidence_events(run.failure))[-EVENTS_MAX:]
+        events = [*_last_restart(run.steps, run.failure.evidence), *_evidence_events(run.failure)]
+        return sorted(events, key=lambda event: event.step.time)[-EVENTS_MAX:]
     else:
         return []
     positions = {step: position for position, step in enumerate(run.steps)}
@@ -399,6 +398,23 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
         else:
             continue
         yield Event(step, report.line if report else None, sentence + _of_lines(step), is_decisive=False)
+
+
+def _last_restart(steps: list[Step], evidence: tuple[Step, ...]) -> list[Event]:
+    """Return the last restart between a node's evidence and the final evidence, where it may have lost some state."""
+    if any(step.kind is StepKind.RESTART for step in evidence):
+        return []
+    remaining = set(evidence)
+    named_nodes = set()
+    events = []
+    for step in steps:
+        if step in remaining:
+            remaining.remove(step)
+            named_nodes.add(step.node)
+        elif remaining and step.kind is StepKind.RESTART and step.node in named_nodes:
+            sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+            events = [Event(step, None, sentence + _of_lines(step), is_decisive=False)]
+    return events
 
 
 def _send_event(arrival: Step, subject: str = "") -> Event:
