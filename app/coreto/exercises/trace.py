@@ -13,9 +13,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from coreto.exercises.planning.schedule import Fault
-from coreto.exercises.source_map import (
-    format_lines,
-)
+from coreto.exercises.source_map import format_lines
 
 
 @dataclass(slots=True)

@@ -32,9 +32,7 @@ from coreto.exercises.explaining.repetition import Loop
 from coreto.exercises.explaining.story import Event
 from coreto.exercises.judges.judge import GOAL_SECONDS, call_text
 from coreto.exercises.planning.schedule import LinkEffect, LinkFault, Partition
-from coreto.exercises.source_map import (
-    HelperLine,
-)
+from coreto.exercises.source_map import HelperLine
 from coreto.exercises.student_code.node_driver import unpack
 from coreto.exercises.trace import (
     FAULT_KINDS,

@@ -11,9 +11,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any
 
-from coreto.exercises.source_map import (
-    SourceMap,
-)
+from coreto.exercises.source_map import SourceMap
 from coreto.exercises.trace import Step
 
 EVENTS_MAX = 20_000

@@ -17,9 +17,7 @@ from types import FrameType
 from typing import NoReturn
 
 from coreto.exercises.planning.schedule import Schedule
-from coreto.exercises.source_map import (
-    SourceMap,
-)
+from coreto.exercises.source_map import SourceMap
 from coreto.exercises.trace import Failure, Misuse, Step
 
 

@@ -22,10 +22,7 @@ from types import ModuleType
 from typing import Any, NoReturn, TextIO
 
 from coreto.exercises.node import Node
-from coreto.exercises.source_map import (
-    Helper,
-    code_at,
-)
+from coreto.exercises.source_map import Helper, code_at
 from coreto.exercises.student_code.chance import LazyRandom
 from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function

@@ -19,9 +19,7 @@ from coreto.exercises.judges.from_file import FileJudge
 from coreto.exercises.judges.report_types import REPORT_TYPES, is_report_type
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.planning.strikes import StrikeSource, draw_strikes
-from coreto.exercises.source_map import (
-    Helper,
-)
+from coreto.exercises.source_map import Helper
 from coreto.exercises.student_code.helper_files import import_statements
 from coreto.exercises.student_code.imports import STANDARD_MODULES
 from coreto.exercises.student_code.module_loader import ModuleLoader

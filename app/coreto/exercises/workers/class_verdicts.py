@@ -14,10 +14,7 @@ from typing import NamedTuple
 
 from coreto.exercises.explaining.explanation import Explanation
 from coreto.exercises.shrinking import FailedRun
-from coreto.exercises.source_map import (
-    NO_HELPERS,
-    Helpers,
-)
+from coreto.exercises.source_map import NO_HELPERS, Helpers
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.workers.limits import TOO_SLOW, Limits

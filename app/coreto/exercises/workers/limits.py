@@ -29,9 +29,7 @@ from types import FrameType
 from typing import IO, NamedTuple, NoReturn
 
 from coreto.exercises.planning.schedule import Schedule
-from coreto.exercises.source_map import (
-    SourceMap,
-)
+from coreto.exercises.source_map import SourceMap
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.source_clues import line_of_loop
 from coreto.exercises.tasks.exercise_file import MODULE_NAME, ExerciseFile

@@ -24,10 +24,7 @@ from coreto.exercises.catalogue import Exercise
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.search import REPEATED_SEEDS, Search, SeedResult, shortest_failure
 from coreto.exercises.shrinking import FailedRun
-from coreto.exercises.source_map import (
-    NO_HELPERS,
-    Helpers,
-)
+from coreto.exercises.source_map import NO_HELPERS, Helpers
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE, ExerciseFile
 from coreto.exercises.trace import FailureError, Run
 from coreto.exercises.workers.limits import MIB, TOO_SLOW, Limits

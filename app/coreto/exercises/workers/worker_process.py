@@ -22,10 +22,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from coreto.exercises.source_map import (
-    HIDDEN_SUFFIX,
-    SourceMap,
-)
+from coreto.exercises.source_map import HIDDEN_SUFFIX, SourceMap
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.workers.limits import QUIT_STATUS
 from coreto.exercises.workers.worker import REPLY_MARK, Crashed, Refused, Setup, Stopped, read_reply
