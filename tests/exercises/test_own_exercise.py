@@ -72,7 +72,7 @@ def test_manual_has_every_public_name_and_an_example_that_passes_a_right_solutio
     [
         ({") > len(": ") >= len("}, 1, "not all voted True", 3),
         ({"(name, 1.0)": "(name, 0)"}, 1, "aborted for no reason", 1),
-        ({"self.store(decisions=self.decisions)": "pass"}, 3, "both committed and aborted", 2),
+        ({"self.store(decisions=self.decisions)": "pass"}, 3, "both committed and aborted", 3),  # with the restart
         ({"self.store(votes=self.votes)": "pass"}, 3, "has not decided", 1),
     ],
 )
