@@ -55,7 +55,7 @@ def run_prompt(
     to `stderr`. If there is no input, it also writes `if_empty`.
 
     If `user` is None, log in the last user or ask for a name; in a script, log nobody in. If `channel` is None, open
-    the latest conversation; in a script, open none. `is_host`: whether the cluster stops when this prompt is closed.
+    the latest channel; in a script, open none. `is_host`: whether the cluster stops when this prompt is closed.
     `on_close` receives the user who is logged in at the end, or an empty string.
 
     `script` is read in place of `stdin`. `history_file` keeps the typed lines; the file `plain` beside it exists if the

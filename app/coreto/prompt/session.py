@@ -106,7 +106,7 @@ class ChatSession:
         self.memory: Memory | None = None
         """What this computer stores about users; None if it stores nothing."""
         self.start_channel: str | None = None
-        """The channel to open after a login, or an empty string for the user's latest conversation. None in a
+        """The channel to open after a login, or an empty string for the user's latest channel. None in a
         script."""
         self.asks_name = False
         """Whether the prompt asks for a name. If it does, a line without a slash logs in with this name."""
@@ -131,9 +131,8 @@ class ChatSession:
         """The scenario of /learn that is in progress."""
         self.pending_command = ""
         """The command that is executed if the user answers yes."""
-        self.missed_direct_chat = False
-        """Whether the previous line failed to open a direct chat, so that the next text may not be meant for the open
-        conversation."""
+        self.is_destination_in_doubt = False
+        """Whether text may not be meant for the open conversation (see `interpreter.destination_doubt`)."""
         self.offered_readings: Sequence[Reading] = ()
         """The possible meanings of the previous line, while the prompt asks which user it names (see
         `interpreter.spaced_names`)."""
@@ -289,6 +288,7 @@ class ChatSession:
         self.unread_counts.clear()
         self.unconfirmed_text = ""
         self.user = ""
+        self.asks_name |= self.is_watched
         self.last_sent = None
         self.own_messages = OwnMessages()
         self.arrivals.discard_unshown()
@@ -306,6 +306,7 @@ class ChatSession:
         try:
             scan = self._subscribe_and_read(conversation, limit)
             self._switch_to(conversation)
+            self.is_destination_in_doubt = False
             self.unread_counts.on_shown(conversation, scan.last_index)
             return scan
         finally:

@@ -74,3 +74,62 @@ def test_logout_clears_private_text_in_every_tab(browser, room):
         for tab in (ana.page, other_tab):
             expect(tab.locator(".chat-entrance")).to_be_visible()
             assert "secret" not in tab.evaluate("JSON.stringify([localStorage, sessionStorage])") + tab.content()
+
+
+def test_slips_do_not_publish_private_text(browser, room):
+    cluster, phones = room
+    with windows(browser) as window, Client(cluster.broker) as client:
+        client.login("eva")
+        leo = window(phones).enter_unprotected("leo")
+        editor, dialog, notice = map(leo.page.locator, (EDITOR, "dialog", ".chat-notice"))
+        for number, slip in enumerate(["/jion @eva", "/msg vea oi", "/join @vea", "join @eva"]):
+            leo.type(slip)
+            if slip.startswith("/"):
+                expect(notice).to_be_visible()
+            else:
+                leo.tap("Close")
+            for text in ("secret", "/me secret"):
+                leo.type(text)
+                expect(dialog).to_contain_text("You are still in # geral")
+                leo.page.keyboard.press("Enter")  # typing on must not confirm
+                expect(dialog).to_have_count(0)
+                expect(editor).to_have_value(text)
+            leo.type(f"public {number}")
+            leo.tap("Send it to # geral as one message")
+            leo.say(f"more {number}")
+
+        editor.fill("/msg eva a")
+        for key in ("Alt+Enter", "b", "Control+Enter", "c", "Enter"):
+            editor.press(key)
+        expect(notice).to_contain_text("eva")
+        code = "secret\nif x:\n    y()"
+        leo.type(f"/join @eva\n{code}")
+        expect(leo.message(code).locator(".chat-stored")).to_be_visible()
+        assert [row.message for row in client.history(user="eva")] == ["a\nb\nc", code]
+        assert "secret" not in str(client.history(channel="geral"))
+
+
+def test_switching_names_removes_the_code_after_a_yes(browser, room):
+    _cluster, phones = room
+    with windows(browser) as window:
+        bia = window(phones).enter("bia")
+        bia.type("/login duda")
+        expect(bia.page.locator("dialog")).to_contain_text("This logs bia out")
+        assert bia.page.evaluate("localStorage['code bia']")
+        bia.tap("Yes")
+        expect(bia.page.locator(".chat-me")).to_contain_text("duda")
+        bia.say("oi")
+        assert not bia.page.evaluate("localStorage['code bia']")
+
+
+def test_command_pasted_after_who_shows_its_result_or_error(browser, room):
+    cluster, phones = room
+    with windows(browser) as window:
+        teacher = window(cluster.address, PROJECTOR)
+        teacher.page.click("[data-tab=chat]")
+        student = window(phones).enter_unprotected("gil")
+        for person, outcome in [(teacher.enter("ines"), "The coordinator is"), (student, "cannot use /election")]:
+            with person.page.expect_response("**/chat/names*"):
+                person.type("/who\n/election")
+            expect(person.page.locator("dialog")).to_contain_text("Find a person")
+            expect(person.page.locator("dialog")).to_contain_text(outcome)

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 
+from coreto.output.render import render
 from coreto.prompt.commands import COMMANDS, PLAIN_TEXT
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.interpreter.execute import execute
@@ -144,17 +145,48 @@ def test_direct_message_with_a_mistyped_slash_is_published_only_after_a_yes(line
     assert take_stored(chat) == [("geral", line)]
 
 
-@pytest.mark.parametrize("line", ["// comment", "/// doc", "/* comment */", "mensagem chegou aqui"])
+@pytest.mark.parametrize(
+    "line", ["// comment", "/// doc", "/* comment */", "mensagem chegou aqui", "@bia oi", "join us"]
+)
 def test_single_line_of_code_or_prose_is_unchanged(line, gate, session, chat):
     enter(gate, session, line)
     assert take_stored(chat) == [("geral", line)]
 
 
-@pytest.mark.parametrize("line", ["/message bia", "/join @servers"])
+@pytest.mark.parametrize(
+    "line",
+    ["/message bia", "/join @servers", "/jion @bia", "/join@bia", "join @bai", "entrar bia", "msg bia", "msg bia oi"],
+)
 def test_text_after_a_failed_direct_chat_is_published_only_after_a_yes(line, gate, session, chat):
-    enter(gate, session, line)
-    enter(gate, session, "secret")
+    for text in (line, "one", "two", "two", "no", "/users", "/me three", "/topic four"):
+        enter(gate, session, text)
+    assert "'secret' was not sent" in render(execute(session, "secret"))[0]
     assert take_stored(chat) == []
     enter(gate, session, "yes")
     enter(gate, session, "oi")
     assert take_stored(chat) == [("geral", "secret"), ("geral", "oi")]
+
+
+@pytest.mark.parametrize(
+    ("mode", "lines"),
+    [(Mode.TERMINAL, ["/jion @bia", "/join geral"]), (Mode.TERMINAL, ["/stauts"]), (Mode.SCRIPT, ["/jion @bia"])],
+)
+def test_text_is_sent_at_once_after_a_join_or_a_harmless_typo_and_in_a_script(mode, lines, gate, session, chat):
+    session.mode = mode
+    for line in (*lines, "oi"):
+        enter(gate, session, line)
+    assert take_stored(chat) == [("geral", "oi")]
+
+
+@pytest.mark.parametrize("text", ["secret", "  code\nif x:\n\n    y()"])
+def test_text_pasted_after_a_join_is_one_message_for_that_chat(text, gate, session, chat):
+    enter(gate, session, f"/join @bia\n{text}")
+    assert take_stored(chat) == [("@bia", text)]
+
+
+def test_paste_that_begins_with_a_join_is_never_offered_to_the_open_channel(gate, session, chat):
+    enter(gate, session, "/join @bia\n/me one\ntwo")
+    assert "Type 1" not in gate.question
+    enter(gate, session, "1")
+    enter(gate, session, "2")
+    assert take_stored(chat) == [("@bia", "* ana one\ntwo")]

@@ -223,3 +223,20 @@ def test_status_gives_only_the_teacher_the_open_requests_for_names(prof, termina
     ana, digits = asking(terminal, "ana", "10.0.0.2")
     assert digits in str(execute(prof.session, "/status").facts["requests"])
     assert "requests" not in execute(ana.session, "/status").facts
+
+
+def test_next_student_gets_neither_the_open_direct_chat_nor_the_code(prof, terminal, tmp_path):
+    bia = protected(terminal, "bia", "10.0.0.1")
+    answer(bia, "/join @prof", "You are in @prof")
+    answer(bia, "segredo", "prof: segredo")
+    bia.session.stop_syncing()
+    duda = terminal("bia", "10.0.0.1")
+    assert "segredo" not in duda.sees("You are in geral")
+    answer(duda, "/login duda", "This logs bia out")
+    answer(duda, "no", "Nothing was sent or changed")
+    assert duda.session.memory.code_of("bia")
+    duda.types("/login duda\r")
+    assert not code_in(answer(duda, "yes", "Welcome, duda"))
+    assert not list((tmp_path / "home10.0.0.1").rglob("*.code"))
+    answer(duda, "/logout", "no longer logged in as duda")
+    answer(duda, "bia", "Type the code of bia")

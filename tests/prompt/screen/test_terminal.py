@@ -542,9 +542,9 @@ def test_logout_leaves_no_private_text_for_the_next_user(ana, tmp_path):
     ana.types(f"/logout{ENTER}")
     assert "secret" not in ana.sees("no longer logged in")
     ana.types("\x19x")  # Ctrl-Y
-    ana.has_typed("> x")
+    ana.has_typed("Your name? x")
     ana.types(UP * 9)
-    ana.has_typed("> /users")
+    ana.has_typed("Your name? /users")
     ana.types(f"{CTRL_C}/log{ENTER}")
     assert "secret" not in ana.sees("Nothing has happened")
     assert not ana.session.shown_messages
@@ -555,3 +555,28 @@ def test_old_history_file_offers_only_impersonal_commands(tmp_path):
     (tmp_path / "history").write_text("".join(f"\n# 2026-03-01 12:00:00\n+{line}\n" for line in lines), "utf-8")
     history = PersonalHistory(typed_history(tmp_path / "history", print), lambda _line: False)
     assert list(history.load_history_strings()) == ["/why last", "/kill s3"]
+
+
+def test_ctrl_j_begins_a_new_line_if_enter_sends_cr(ana, chat):
+    for keys, shown in [
+        (f"oi{ENTER}", "<ana> oi"),
+        ("/msg bia a\n", "bia a"),
+        (f"b{ENTER}", "│ b"),
+        (f"c\nd{ENTER}", "│ d"),
+    ]:
+        ana.types(keys)
+        ana.sees(shown)
+    assert stored_texts(chat) == (["a\nb"], ["oi", "c\nd"])
+
+
+def test_lf_is_enter_until_a_cr_arrives_but_does_not_publish_half_a_direct_message(ana, chat):
+    for line, shown in [
+        ("/msg bia a", "bia: a"),
+        ("b", "still in geral"),
+        ("yes", "<ana> b"),
+        ("/msg bia c", "bia: c"),
+        ("d", "<ana> d"),
+    ]:
+        ana.types(f"{line}\n")
+        ana.sees(shown)
+    assert stored_texts(chat) == (["a", "c"], ["b", "d"])

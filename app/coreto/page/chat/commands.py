@@ -20,7 +20,7 @@ from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import GROUPS, PromptCommand
 from coreto.prompt.interpreter.command_suggestions import translations
 from coreto.prompt.interpreter.parse import parse
-from coreto.prompt.interpreter.pasted_input import kind_of, list_items, may_continue
+from coreto.prompt.interpreter.pasted_input import kind_of, list_items, may_continue, opens_conversation
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
@@ -76,7 +76,12 @@ def parse_command(line: str, access_level: AccessLevel) -> dict[str, Any]:
 
 def split_input(text: str) -> dict[str, Any]:
     """Return how the prompt would read an input of several lines (see `pasted_input`)."""
-    return {"kind": kind_of(text), "items": list_items(text), "has_text_command": may_continue(text)}
+    return {
+        "kind": kind_of(text),
+        "items": list_items(text),
+        "has_text_command": may_continue(text),
+        "opens_conversation": opens_conversation(text),
+    }
 
 
 def run_as_user(tab: TabSession, request: UserCommandRequest) -> dict[str, Any]:

@@ -26,6 +26,7 @@ from coreto.page.chat.tab_connections import Lane, TabSession, TabSessions
 from coreto.page.web.access_keys import AccessLevel
 from coreto.page.web.routes import Answer, Route, RouteCall, ServerPart, json_line, lines_on_change
 from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.destination_doubt import may_name_destination
 from coreto.texts import speaking
 from coreto.wire.name_codes import new_code
 
@@ -203,7 +204,8 @@ async def _list_commands(call: RouteCall) -> Answer:
 
 async def _parse_command(call: RouteCall) -> Answer:
     request = call.body(CommandRequest)
-    return _answer_or_error(request, lambda: commands.parse_command(request.line, call.access_level))
+    answer = _answer_or_error(request, lambda: commands.parse_command(request.line, call.access_level))
+    return {**answer, "may_name_destination": may_name_destination(request.line)} if "error" in answer else answer
 
 
 async def _split_input(call: RouteCall) -> Answer:

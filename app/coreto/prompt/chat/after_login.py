@@ -62,8 +62,9 @@ def _resume(session: ChatSession, login_index: int) -> Done | Messages:
     # `saved_user` does not show that the user was here before: another cluster may have had the same address.
     is_back = state is not None and not is_new
     greeting = _greeting(session, is_back=is_back, is_first=is_new or has_old_file)
-    latest_conversation = next(iter(session.known_names.joined), HOME)
-    result = _join_or_go_home(session, session.start_channel or latest_conversation)
+    # Never a direct chat: on a shared account, the prompt logs the previous student in before anyone has typed.
+    latest_channel = next((name for name in session.known_names.joined if not name.startswith("@")), HOME)
+    result = _join_or_go_home(session, session.start_channel or latest_channel)
     return msgspec.structs.replace(result, greeting=greeting)
 
 

@@ -20,7 +20,7 @@ from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.chat.partial_answers import count_label, with_lower_bounds
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import PromptCommand, arguments_of, command
-from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
+from coreto.prompt.names.protection import forget_code, log_in, log_out_before_switch, privacy_of, send_with_warning
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 from coreto.wire.limits import HISTORY_ROWS_MAX, SEARCH_PLACES_MAX
@@ -44,6 +44,7 @@ SEARCH_RESULTS_MAX = 50
     has_browser_version=True,
 )
 def _login(session: ChatSession, user: str) -> Done | Messages:
+    log_out_before_switch(session, user)
     reply = log_in(session, user)
     session.name_dialogue.name_request = None
     user = str(reply.get("user") or user)

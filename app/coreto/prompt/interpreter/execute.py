@@ -14,7 +14,6 @@ terminal and checks the cluster regularly, so that `session.cluster` is recent.
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 
 from coreto.client.chat import NO_REFERENCE
@@ -25,11 +24,11 @@ from coreto.output.results import Done, Messages, Result
 from coreto.prompt.cluster.absent_voters import absent_voter_text
 from coreto.prompt.cluster.coordinator_name import resolve_arguments
 from coreto.prompt.cluster.state import no_server_text
-from coreto.prompt.commands import BY_NAME
 from coreto.prompt.errors import FAILURES, ChatError, UsageError
+from coreto.prompt.interpreter.destination_doubt import destination_question, may_name_destination
 from coreto.prompt.interpreter.name_question import ask_which, longer_name_hint, readings_of, take_answer
 from coreto.prompt.interpreter.name_suggestions import nearest
-from coreto.prompt.interpreter.parse import Parsed, command_of, is_command, parse
+from coreto.prompt.interpreter.parse import Parsed, is_command, parse
 from coreto.prompt.interpreter.spaced_names import is_certain, parse_reading
 from coreto.prompt.names.dialogue import CodeError, looks_like_login
 from coreto.prompt.names.protection import NO, YES, answer_banner, login_line, offer_protection
@@ -40,10 +39,6 @@ from coreto.wire.names import comparable
 
 FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
 """Commands that a newcomer may type without the slash. The prompt asks before it sends such a word as a message."""
-_MISTYPED_MESSAGE = re.compile(
-    r'(?P<prefix>[^\s/`]*/|[\\;.?|°])?(?:message|mensagem|msg|dm)[\s/]+[@"]*(?P<user>[^\s",:]+)\S*\s+\S'
-)
-"""/message with a missing or wrong slash, or with stray keys before it. `chat/input.js` has the same pattern."""
 OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown")
 """Error codes of a cluster that cannot serve at the moment."""
 READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "status", "members", "election", "bots")
@@ -54,17 +49,12 @@ SENDING_COMMANDS = ("", "publish", "me")
 
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
-    missed_direct_chat = False
     try:
         return _execute(session, line)
-    except FAILURES as error:
-        command = command_of(line)
-        # People also type `/message prof`, press Enter, and then write the text.
-        lacks_text = command is BY_NAME["message"] and isinstance(error, UsageError)
-        missed_direct_chat = lacks_text or (command is BY_NAME["join"] and "@" in line)
+    except FAILURES:
+        if may_name_destination(line):
+            session.is_destination_in_doubt = True
         raise
-    finally:
-        session.missed_direct_chat = missed_direct_chat
 
 
 def _execute(session: ChatSession, line: str) -> Result:
@@ -76,7 +66,8 @@ def _execute(session: ChatSession, line: str) -> Result:
     pending_command = session.pending_command
     session.pending_command = ""
     answer = comparable(line.strip().rstrip(".!"))
-    if pending_command and answer in YES:
+    is_confirmed = bool(pending_command) and answer in YES
+    if is_confirmed:
         line = pending_command
     else:
         # No yes, so a direct message that was held back with a warning must not be sent without another.
@@ -101,7 +92,11 @@ def _execute(session: ChatSession, line: str) -> Result:
     if readings and not is_certain(readings):
         return ask_which(session, readings)
     parsed = parse_reading(readings[0]) if readings else _guess_intent(session, parse(line))
-    return _question_about(session, parsed, line, pending_command) or _run(session, parsed, line)
+    return (
+        _question_about(session, parsed, line, pending_command)
+        or destination_question(session, parsed, line, is_confirmed=is_confirmed)
+        or _run(session, parsed, line)
+    )
 
 
 def _execute_for_script(session: ChatSession, line: str, pending_command: str) -> Result:
@@ -134,23 +129,6 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
                 "/login. To send it as a message, type yes."
             )
         )
-    if session.is_watched and is_unconfirmed_message and _looks_like_direct_message(session, line):
-        session.pending_command = line
-        return Done(
-            _(
-                "This looks like a direct message, so it was not sent. Begin the line with /message, or type yes to "
-                "send it to {place}.",
-                place=session.open_conversation,
-            )
-        )
-    if session.is_watched and is_unconfirmed_message and session.missed_direct_chat and session.open_conversation:
-        session.pending_command = line
-        return Done(
-            _(
-                "You are still in {place}, so this was not sent. To send it there, type yes.",
-                place=session.open_conversation,
-            )
-        )
     word = comparable(line.strip())
     if session.is_watched and is_unconfirmed_message and word in FORGOTTEN_SLASH:
         session.pending_command = line
@@ -158,15 +136,6 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
     if parsed.command.name == "invite" and session.control is not None and offer_protection(session, postponed=line):
         return Done(_("The people whom you invite can write under any name that is not protected."))
     return None
-
-
-def _looks_like_direct_message(session: ChatSession, line: str) -> bool:
-    match = _MISTYPED_MESSAGE.match(comparable(line.strip()))
-    if match is None or not session.open_conversation:
-        return False
-    return bool(match["prefix"]) or any(
-        comparable(user).split()[:1] == [match["user"]] for user in session.chat.users()
-    )
 
 
 def _run(session: ChatSession, parsed: Parsed, line: str) -> Result:

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from coreto.output.results import Result
 from coreto.prompt.errors import ChatError, refused
+from coreto.prompt.interpreter.destination_doubt import USES_OPEN_CONVERSATION
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.parse import command_of, is_command, lane_of, parse
 from coreto.prompt.interpreter.pasted_input import as_single_input, kind_of, list_items, may_continue, separate
@@ -20,7 +21,6 @@ from coreto.wire.refusal import RefusalError
 
 QUOTED_MAX = 30
 """Maximum characters of the first line that the question repeats."""
-_USES_OPEN_CONVERSATION = ("", "me", "topic")
 
 
 class Decision(NamedTuple):
@@ -81,7 +81,7 @@ class InputGate:
         if may_continue(text):
             beginning = excerpt(without_codes(text.strip().splitlines()[0]), QUOTED_MAX)
             sentences.append(_("Type 1 to keep them together as one text: {beginning}", beginning=beginning))
-        elif conversation:
+        elif "1" in self._lines_by_answer:
             sentences.append(_("Type 1 to send them to {place} as one message.", place=conversation))
         if conversation and not all(map(is_command, list_items(text))):
             sentences.append(_("Type 2 to run the commands and send the other lines to the open chat."))
@@ -120,7 +120,7 @@ class Batch:
 
     def execute(self, line: str) -> Result:
         command = command_of(line)
-        if self._has_failed and command is not None and command.name in _USES_OPEN_CONVERSATION:
+        if self._has_failed and command is not None and command.name in USES_OPEN_CONVERSATION:
             raise ChatError(_("An earlier pasted command failed, so this line might have gone to the wrong chat."))
         try:
             return execute(self._session, line)

@@ -29,17 +29,23 @@ def kind_of(text: str) -> InputKind:
         return "ambiguous" if has_later_command else "single"
     if all(map(is_command, lines)):
         return "list"
-    has_continued_text = len(list_items(text)) < len(lines)
-    is_script = commands[0].name in _OPENING_COMMANDS and has_later_command and not has_continued_text
-    return "list" if is_script else "ambiguous"
+    has_continued_text = any("\n" in item and is_command(item) for item in list_items(text))
+    return "list" if opens_conversation(text) and not has_continued_text else "ambiguous"
+
+
+def opens_conversation(text: str) -> bool:
+    """Whether an input begins by choosing a conversation, so that none of it is meant for the one that is open."""
+    command = command_of(text)
+    return command is not None and command.name in _OPENING_COMMANDS
 
 
 def list_items(text: str) -> list[str]:
-    """Split an input into commands and messages. Plain lines after a command such as /message stay with it, so that
-    they don't end up in the open channel."""
+    """Split an input into commands and messages. Consecutive plain lines are one message. After a command such as
+    /message they stay with it, so that they don't end up in the open channel."""
     items: list[list[str]] = []
     for line in _LINE_BREAK.split(text):
-        if items and not is_command(line) and may_continue(items[-1][0]):
+        follows_text = bool(items) and (may_continue(items[-1][0]) or not is_command(items[-1][0]))
+        if follows_text and not is_command(line):
             items[-1].append(line)
         elif bare(line):
             items.append([line])
@@ -62,7 +68,7 @@ def as_single_input(text: str, conversation: str) -> str:
     `conversation`. Return an empty string if it has no destination."""
     if may_continue(text):
         return text
-    if not conversation:
+    if not conversation or opens_conversation(text):
         return ""
     command = "/message" if conversation.startswith("@") else "/publish"
     name = conversation.removeprefix("@")

@@ -276,6 +276,34 @@ def renew_code(session: ChatSession, user: str) -> Done:
     return _show_code(session, user, code)
 
 
+def log_out_before_switch(session: ChatSession, next_user: str) -> None:
+    """Log a protected user out before another logs in, so that their code isn't left behind.
+
+    This may be the only copy of the code, so raise `ChatError` first, and let a yes go on. The code isn't shown,
+    because the next student may be the one typing. The teacher's machine needs no codes, and a script keeps its own.
+    """
+    dialogue = session.name_dialogue
+    user = session.user
+    is_student = dialogue.is_with_person and session.control is None
+    if not is_student or user in ("", next_user) or not session.chat.codes.of(user):
+        return
+    line = login_line(next_user)
+    if dialogue.command_to_confirm != line:
+        session.pending_command = dialogue.command_to_confirm = line
+        dialogue.typed_code = ""  # after a no, it would be used for the next login under any name
+        raise ChatError(
+            _(
+                "This logs {user} out and removes that name's code from this machine. If you are {user}, note it down "
+                "first: /protect shows it. To continue, type yes.",
+                user=user,
+            )
+        )
+    dialogue.command_to_confirm = ""
+    session.forget_user()
+    session.chat.codes.forget(user)
+    _save_code(session, user, "")
+
+
 def forget_code(session: ChatSession, user: str) -> None:
     """Remove a code from this machine. Show it one last time, unless this window may be on a projector."""
     code = session.chat.codes.of(user)

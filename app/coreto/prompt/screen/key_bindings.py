@@ -46,11 +46,13 @@ class NameCompleter(Completer):
             yield Completion(suggestion.insert, -suggestion.replaces, display_meta=suggestion.note)
 
 
-def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
+def key_bindings(
+    on_empty_cancel: Callable[[], None], on_unclear_enter: Callable[[str], None] = lambda _line: None
+) -> KeyBindings:
     """Return the key bindings of the prompt.
 
     Ctrl-C ends a search through earlier lines. Otherwise it clears the line, or calls `on_empty_cancel` if the line is
-    empty.
+    empty. `on_unclear_enter` receives a line that was ended by either Enter or Ctrl-J.
     """
     bindings = ignored_keys()
 
@@ -64,7 +66,32 @@ def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
             on_empty_cancel()
 
     _bind_unmarked_pastes(bindings)
+    _bind_line_feed(bindings, on_unclear_enter)
     return bindings
+
+
+def _bind_line_feed(bindings: KeyBindings, on_unclear_enter: Callable[[str], None]) -> None:
+    """Make Ctrl-J (LF) begin a new line, once the terminal has sent CR for Enter. Some terminals send LF for both."""
+    has_seen_cr = False
+    has_seen_lf = False
+
+    @bindings.add("enter", filter=Condition(lambda: not has_seen_cr and _current_key().data == "\r"))
+    def _note_carriage_return(event: KeyPressEvent) -> None:
+        nonlocal has_seen_cr
+        has_seen_cr = True
+        event.key_processor.feed(event.key_sequence[0], first=True)
+
+    @bindings.add("c-j")
+    def _handle_line_feed(event: KeyPressEvent) -> None:
+        nonlocal has_seen_lf
+        buffer = event.current_buffer
+        if has_seen_cr and buffer.text and not is_searching():
+            buffer.insert_text("\n")
+            return
+        if not has_seen_cr and not has_seen_lf:
+            on_unclear_enter(buffer.text)
+        has_seen_lf = True
+        event.key_processor.feed(KeyPress(Keys.Enter, "\n"), first=True)
 
 
 def _bind_unmarked_pastes(bindings: KeyBindings) -> None:

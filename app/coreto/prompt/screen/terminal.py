@@ -46,6 +46,7 @@ from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
+from coreto.prompt.interpreter.destination_doubt import may_name_destination
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
@@ -233,6 +234,11 @@ class TerminalPrompt:
         task.add_done_callback(self._line_tasks.discard)
         self._wake()
 
+    def _doubt_next_line(self, line: str) -> None:
+        """If Ctrl-J has cut a direct message short, its second half must not be published."""
+        if may_name_destination(line):
+            self._session.is_destination_in_doubt = True
+
     def _cancel_commands(self) -> None:
         """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
         if self._gate.question:
@@ -414,7 +420,7 @@ class TerminalPrompt:
             complete_while_typing=Condition(lambda: is_offered(prompt.default_buffer.document.text_before_cursor)),
             history=self._history,
             is_password=Condition(lambda: self._session.name_dialogue.hides(prompt.default_buffer.text)),
-            key_bindings=key_bindings(self._cancel_commands),
+            key_bindings=key_bindings(self._cancel_commands, self._doubt_next_line),
             color_depth=self._color_depth,
             style=self._style,
             erase_when_done=True,

@@ -49,7 +49,7 @@ function entry(talk, place) {
   const labels = countLabels({ unread, mentions, partial });
   const hasFailed = talk.unsent.some((one) => one.place === place && one.state === "failed");
   const colour = isDirect(place) ? `tinted ${personClass(place.slice(1))}` : "";
-  return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.open(place)}>
+  return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.open(place, true)}>
     <bdi class="chat-cut ${colour}">${titleOf(place)}</bdi><span class="end row">
     ${hasFailed && html`<span class="bad"><${Icon} name="bad" /><span class="unseen">${words.notSent}</span></span>`}
     ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${labels.mentions}</span>`}

@@ -4,7 +4,9 @@ import { countLabels } from "../base/counts.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { changeChannel, confirmRemoval, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
+import { switchUser } from "./logout.js";
 import { folded } from "./rows.js";
+import { isDirect } from "./stretch.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 /** @typedef {import("./types.js").Command} Command */
@@ -49,7 +51,7 @@ const IN_BROWSER = {
   me: (talk, { text }, place) => void talk.write(place, `* ${talk.user} ${text}`),
   publish: (talk, { channel, text }) => writeElsewhere(talk, channel, text),
   message: (talk, { user, text }) => writeElsewhere(talk, `@${user}`, text),
-  login: (talk, { user }) => talk.enter(user, { protect: talk.right === "chat" && talk.lobby.protected.includes(talk.user) }),
+  login: (talk, { user }) => switchUser(talk, user),
   protect: (talk) => show(talk, { kind: "name" }),
   logout: (talk) => talk.logOut(),
   users: (talk) => show(talk, { kind: "people" }),
@@ -79,7 +81,9 @@ const IN_BROWSER = {
 async function writeElsewhere(talk, place, text) {
   const { user } = talk;
   const answer = await talk.write(place, text);
-  if (talk.user === user && place !== talk.place) talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
+  if (talk.user !== user || place === talk.place) return;
+  if (answer.error && isDirect(place)) talk.isPlaceInDoubt = true;
+  talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
 }
 
 /**
@@ -89,11 +93,13 @@ async function writeElsewhere(talk, place, text) {
  */
 export async function runLine(talk, place, line, waits = false) {
   const { user } = talk;
-  const { error, command, arguments: given, is_chat: isChat } = await talk.attempt("read", { line });
+  const { error, command, arguments: given, is_chat: isChat, may_name_destination: mayNameDestination = true } = await talk.attempt("read", { line });
+  // A /join is in doubt until its conversation opens.
+  if (error ? mayNameDestination : command === "join" && given.place) talk.isPlaceInDoubt = true;
   if (command === "message" || BEGINS_WITH_PERSON.test(line)) {
     const answer = await talk.ask("readings", { line });
     if (answer.error) {
-      talk.change({ notice: sentenceOf(answer) });
+      talk.change({ notice: sentenceOf(answer), isPlaceInDoubt: true });
       return false;
     }
     if (answer.readings.length && talk.user === user) return runReading(talk, place, answer);
@@ -145,7 +151,7 @@ async function runAtPrompt(talk, line, place = "") {
   if (talk.user !== user) return false;
   if (answer.confirm) show(talk, { kind: "confirm", question: answer.done, act: () => runAtPrompt(talk, answer.confirm) });
   else if (answer.table) show(talk, { kind: "table", table: answer.table });
-  else talk.change({ sheet: null, notice: answer.error ? sentenceOf(answer) : answer.done });
+  else talk.change({ sheet: talk.sheet?.kind === "confirm" ? null : talk.sheet, notice: answer.error ? sentenceOf(answer) : answer.done });
   return !answer.error;
 }
 

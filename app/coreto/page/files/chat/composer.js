@@ -56,13 +56,19 @@ export function Composer({ talk }) {
     setDraft("");
     await submitInput(talk, place, text);
   };
+  const beginLine = () => {
+    const editor = /** @type {HTMLTextAreaElement} */ (field.current);
+    editor.setRangeText("\n", editor.selectionStart, editor.selectionEnd, "end");
+    setDraft(editor.value);
+  };
   /** @param {KeyboardEvent} event */
   const onKeyDown = (event) => {
     const { key } = event;
     // The frame would take the focus away, and read the next message as shortcuts, one of which kills a server.
     if (key === "Escape") event.stopPropagation();
     if (event.isComposing || event.shiftKey) return;
-    if (offered.length && (key === "ArrowDown" || key === "ArrowUp")) choose(key === "ArrowDown" ? (chosen + 1) % offered.length : (chosen < 1 ? offered.length : chosen) - 1);
+    if (key === "Enter" && (event.altKey || event.ctrlKey || event.metaKey)) beginLine();
+    else if (offered.length && (key === "ArrowDown" || key === "ArrowUp")) choose(key === "ArrowDown" ? (chosen + 1) % offered.length : (chosen < 1 ? offered.length : chosen) - 1);
     else if ((key === "Tab" && offered.length) || (key === "Enter" && offered[chosen])) complete(offered[Math.max(chosen, 0)].line);
     else if (key === "Escape") setMenuClosed(true);
     else if (key === "Enter") submit(event);

@@ -1,7 +1,7 @@
 // Finding a channel, a person or a message.
 
 import { html, useEffect, useState } from "../base/view.js";
-import { chatTexts, titleOf } from "../texts/chat.js";
+import { chatTexts, sentenceOf, titleOf } from "../texts/chat.js";
 import { join, toggleIgnored } from "./actions.js";
 import { AS_TYPED, Ask, topicOf } from "./menus.js";
 import { Name, dayName, minuteOf } from "./messages.js";
@@ -51,7 +51,10 @@ export function Channels({ talk }) {
 export function People({ talk }) {
   const words = chatTexts();
   const [{ users = [], more = false }, setNames] = useState(/** @type {{ users?: string[], more?: boolean }} */ ({}));
-  useEffect(() => void talk.attempt("names").then(setNames), []);
+  useEffect(() => {
+    // Not `attempt`, which would erase the result or error of a command pasted after /who.
+    talk.ask("names").then((answer) => (answer.error ? talk.change({ notice: sentenceOf(answer) }) : setNames(answer)));
+  }, []);
   const { here } = talk.lobby;
   const { field, narrow } = useFilter(words.findPerson, (name) => talk.open(`@${name}`));
   const all = narrow([...new Set([...here, ...talk.active, ...users])].filter((user) => user !== talk.user));

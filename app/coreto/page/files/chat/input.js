@@ -6,9 +6,10 @@ import { folded } from "./rows.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
-// The same patterns as in the prompt's `parse` and `execute`.
+// The same patterns as in the prompt's `parse` and `destination_doubt`.
 const ESCAPED_SLASH = /^\/\/(?![\s/]).*$/;
-const MISTYPED_MESSAGE = /^([^\s/`]*\/|[\\;.?|°])?(?:message|mensagem|msg|dm)[\s/]+[@"]*([^\s",:]+)\S*\s+\S/;
+const MISTYPED_COMMAND =
+  /^([^\s/`]*\/|[\\;.?|°])?(?:message|mensagem|msg|dm|pm|join|j|query|entrar|abrir)[\s/]+"?(@?)"?([^\s",:]+)/;
 
 /** Strip the white space around a text. One of several lines keeps its first line's indentation. @param {string} text */
 export const trimmed = (text) => (text.trim().includes("\n") ? text.trimEnd().replace(/^\s*\n/, "") : text.trim());
@@ -27,13 +28,13 @@ export async function submitInput(talk, place, text) {
     talk.change();
   };
   /** The text stays in the editor until a choice is made. @param {import("./types.js").Choice[]} options */
-  const ask = (options) => {
+  const ask = (options, confirmsPlace = false) => {
     const typedSince = talk.drafts.get(place) ?? "";
     const choices = options.map(({ label, act }) => ({
       label,
       act: () => {
         talk.drafts.set(place, typedSince);
-        talk.change({ sheet: null });
+        talk.change({ sheet: null, ...(confirmsPlace && { isPlaceInDoubt: false }) });
         act();
       },
     }));
@@ -43,24 +44,41 @@ export async function submitInput(talk, place, text) {
   const runWhole = async () => (await runItem(talk, place, text)) || restore(text);
   const sendHere = { label: words.sendWhole(titleOf(place)), act: () => talk.write(place, unescaped(text)) };
 
-  const mistyped = isCommand(text) ? null : MISTYPED_MESSAGE.exec(folded(text.trim()));
-  if (mistyped && (mistyped[1] || (await mayBeUser(talk, mistyped[2])))) {
+  const mistyped = isCommand(text) ? null : MISTYPED_COMMAND.exec(folded(text.trim()));
+  if (mistyped && (mistyped[1] || mistyped[2] || (await mayBeUser(talk, mistyped[3])))) {
     if (talk.user !== user) return;
-    ask([sendHere]);
-    return talk.change({ notice: words.looksDirect });
+    ask([sendHere], true);
+    return talk.change({ notice: words.looksDirect, isPlaceInDoubt: true });
+  }
+  if (talk.isPlaceInDoubt && (await writesHere(talk, text))) {
+    if (talk.user !== user) return;
+    ask([{ ...sendHere, act: isCommand(text) ? runWhole : sendHere.act }], true);
+    return talk.change({ notice: words.stillIn(titleOf(place)) });
   }
   const lines = text.split("\n");
   if (lines.length === 1 || !lines.some(isCommand)) return runWhole();
 
-  const { error, kind, items, has_text_command: hasTextCommand } = await talk.attempt("split", { line: text });
+  const {
+    error,
+    kind,
+    items,
+    has_text_command: hasTextCommand,
+    opens_conversation: opensConversation,
+  } = await talk.attempt("split", { line: text });
   if (error || talk.user !== user) return restore(text);
   const runEach = async () => restore((await runList(talk, items)).join("\n"));
   if (talk.place !== place && kind !== "single") return restore(text);
   if (kind !== "ambiguous") return kind === "list" ? runEach() : runWhole();
-  ask([
-    hasTextCommand ? { label: words.keepTogether(lines[0]), act: runWhole } : sendHere,
-    { label: items.every(isCommand) ? words.runEach : words.runAndSend, act: runEach },
-  ]);
+  const asOneText = hasTextCommand ? { label: words.keepTogether(lines[0]), act: runWhole } : sendHere;
+  const asList = { label: items.every(isCommand) ? words.runEach : words.runAndSend, act: runEach };
+  ask(opensConversation ? [asList] : [asOneText, asList]);
+}
+
+/** Whether an input writes to the open conversation. @param {Talk} talk @param {string} text */
+async function writesHere(talk, text) {
+  if (!isCommand(text)) return true;
+  const { command, arguments: given } = await talk.ask("read", { line: text });
+  return ["me", "topic"].includes(command) && Boolean(given.text);
 }
 
 /** @param {string} text */

@@ -25,6 +25,22 @@ export function logOut(talk, isConfirmed = false) {
   else talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyDiscard, act: showCode }, notice: "" });
 }
 
+/**
+ * Log in under another name, without leaving a student's code behind. It may be the only copy, so ask first.
+ * @param {Talk} talk @param {string} name
+ */
+export function switchUser(talk, name) {
+  const { user } = talk;
+  const isStudent = talk.right === "chat";
+  const options = { protect: isStudent && talk.lobby.protected.includes(user) };
+  if (!isStudent || name === user || !codeOf(user)) return talk.enter(name, options);
+  const act = () => {
+    logOut(talk, true);
+    talk.enter(name, options);
+  };
+  return talk.change({ sheet: { kind: "confirm", question: chatTexts().reallySwitch(user), act }, notice: "" });
+}
+
 /** Log this tab out when its user logs out in another. @param {Talk} talk */
 export function followLogouts(talk) {
   globalThis.addEventListener?.("storage", ({ key, newValue }) => {

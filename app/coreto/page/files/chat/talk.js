@@ -34,6 +34,8 @@ export class Talk {
   right = "chat";
   /** The open conversation. */
   place = "";
+  /** Whether an attempt to address somebody else has failed, so that text for `place` needs a confirmation. */
+  isPlaceInDoubt = false;
   stretch = new Stretch();
   /** The log index after which the unread line is drawn. */
   readUntil = Infinity;
@@ -377,10 +379,10 @@ export class Talk {
     this.#forget();
   }
 
-  /** Show a conversation, and join it if necessary. @param {string} place */
-  async open(place) {
+  /** Show a conversation, and join it if necessary. With `showsUnsent`, one with unsent messages need not exist. @param {string} place */
+  async open(place, showsUnsent = false) {
     this.storeRead();
-    if (!this.unsent.some((one) => one.place === place) && !this.conversations.all.has(place)) {
+    if (!(showsUnsent && this.unsent.some((one) => one.place === place)) && !this.conversations.all.has(place)) {
       const { error } = await this.attempt("mark", { place, joined: true, read: isDirect(place) ? 0 : EVERYTHING });
       if (error) return false;
       this.#moveTo(place);
@@ -410,7 +412,7 @@ export class Talk {
     const known = this.conversations.all.get(place);
     keepInTab("place", place);
     this.outbox.drop((one) => one.state === "stored");
-    this.change({ place, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
+    this.change({ place, isPlaceInDoubt: false, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
   }
 
   /** Record that the reader sees the end of the open conversation. */

@@ -1,0 +1,69 @@
+"""Holds text back while the user may be wrong about which conversation is open.
+
+The doubt begins when an attempt to address somebody fails, and lasts until the user confirms a message or opens a
+conversation. `chat/input.js` applies the same rule in the browser. Scripts are never asked.
+"""
+
+from __future__ import annotations
+
+import re
+
+from coreto.output.results import Done
+from coreto.prompt.interpreter.parse import Parsed, command_of
+from coreto.prompt.names.dialogue import looks_like_login, without_codes
+from coreto.prompt.session import ChatSession
+from coreto.texts import _
+from coreto.texts.user_text import bare, excerpt
+from coreto.wire.names import comparable
+
+USES_OPEN_CONVERSATION = ("", "me", "topic")
+QUOTED_MAX = 60
+"""Maximum characters of a held message that the question repeats."""
+_MISTYPED_COMMAND = re.compile(
+    r"(?P<prefix>[^\s/`]*/|[\\;.?|°])?(?:message|mensagem|msg|dm|pm|join|j|query|entrar|abrir)"
+    r'[\s/]+"?(?P<at_sign>@?)"?(?P<user>[^\s",:]+)'
+)
+"""/message or /join with a missing or wrong slash, or with stray keys before it."""
+
+
+def may_name_destination(line: str) -> bool:
+    """Whether a line is /join, /message or an unknown command, followed by what could be a name."""
+    command = command_of(line)
+    has_argument = re.search(r"[\s@]", bare(line)) is not None
+    return has_argument and (command is None or command.name in ("join", "message"))
+
+
+def destination_question(session: ChatSession, parsed: Parsed, line: str, *, is_confirmed: bool) -> Done | None:
+    """Return what to ask before a line writes to the open conversation, or None if it may run."""
+    place = session.open_conversation
+    writes_here = parsed.command.name in USES_OPEN_CONVERSATION and "text" in parsed.arguments
+    if not (session.is_watched and place and writes_here):
+        return None
+    if is_confirmed:
+        session.is_destination_in_doubt = False
+        return None
+    if not parsed.command.name and _is_mistyped_command(session, line):
+        question = _(
+            "This looks like a direct message or a command. Begin the line with /message or /join, or type yes to "
+            "send it to {place}.",
+            place=place,
+        )
+    elif session.is_destination_in_doubt:
+        question = _("You are still in {place}. To send it there, type yes.", place=place)
+    else:
+        return None
+    session.is_destination_in_doubt = True
+    session.pending_command = line
+    if looks_like_login(line):  # a mistyped code must not be repeated either
+        return Done(question)
+    quoted = excerpt(" ".join(without_codes(line).split()), QUOTED_MAX)
+    return Done(" ".join([_("'{text}' was not sent.", text=quoted), question]))
+
+
+def _is_mistyped_command(session: ChatSession, line: str) -> bool:
+    match = _MISTYPED_COMMAND.match(comparable(line.strip()))
+    if match is None:
+        return False
+    if match["prefix"] or match["at_sign"]:
+        return True
+    return any(comparable(user).split()[:1] == [match["user"]] for user in session.chat.users())
