@@ -29,6 +29,9 @@ JOIN_RETRY_INTERVAL = 0.2
 """Seconds between two JOINs while we do not hear from a coordinator."""
 LISTED_SERVERS_MAX = 16
 """Maximum servers from the reference's list that a learner asks for the address of the coordinator."""
+REDIRECTS_MAX = 32
+"""Maximum redirects to follow between two scheduled JOINs. Two servers with stale information may redirect to each
+other, and JOIN would then bounce between them as fast as the network allows."""
 
 
 class Joiner:
@@ -46,6 +49,7 @@ class Joiner:
         self._addresses = addresses
         self._join = Join(name=context.identity.name, address=address, is_streamed=replica.is_streamed)
         self._next_join_at = -inf
+        self._redirects_left = REDIRECTS_MAX
         self._listed_servers: list[Voter] = []
         """The other live servers in the reference's list. Any of them may be a voter by now."""
         self.refusal = ""
@@ -58,6 +62,7 @@ class Joiner:
         """If JOIN is due, send it to the coordinator. Without a coordinator, send it to every server that we know."""
         if not self._must_join or now < self._next_join_at:
             return
+        self._redirects_left = REDIRECTS_MAX
         voters = [voter.replica for voter in self._log.config.voters]
         coordinator = self._replica.coordinator
         if self._replica.has_live_coordinator(now) and coordinator:
@@ -94,7 +99,8 @@ class Joiner:
     def on_redirect(self, message: JoinRedirect, now: float) -> None:
         """Send JOIN to the coordinator whose address a follower sent us."""
         follows_another = self._replica.has_live_coordinator(now) and self._replica.coordinator != message.replica
-        if self._must_join and not follows_another:
+        if self._must_join and not follows_another and self._redirects_left:
+            self._redirects_left -= 1
             connect_peer(self._outbox, self._addresses, message.replica, message.name, message.address)
             self._outbox.send(message.replica, self._join)
 
