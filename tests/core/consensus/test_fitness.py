@@ -172,5 +172,5 @@ def test_reason_has_the_latest_figures_and_changes_with_the_fault():
     rounds = Rounds()
     rounds.run(SLOW, 60)
     assert rounds.run(voter(0.7), 0.5, peers=[voter(0.2, own_seconds=0.02)]).reason == UnfitReason("disk", 0.7, 0.2)
-    assert rounds.run(voter(0.8), 0.5, peers=[]).reason == UnfitReason("disk", 0.8, 0.02)
+    assert rounds.run(voter(0.8), 0.5, peers=[]).reason == UnfitReason("disk", 0.8, 0.2)
     assert rounds.run(NO_PROXY, 0.5).reason == UnfitReason("proxy")

@@ -81,10 +81,10 @@ def _alternatives(own: Vitals, peers: Collection[Vitals]) -> list[Vitals]:
     return [peer for peer in peers if peer.is_eligible and peer.reaches_majority and peer.unreached <= own.unreached]
 
 
-def _with_write_times(cause: str, own: Vitals, peers: Collection[Vitals]) -> UnfitReason:
+def _with_write_times(reason: UnfitReason, own: Vitals, peers: Collection[Vitals]) -> UnfitReason:
     """Users are shown the times of whole writes, even if only the local parts were compared."""
-    best_seconds = min((peer.write_seconds for peer in _alternatives(own, peers)), default=own.write_seconds)
-    return UnfitReason(cause, own.write_seconds, best_seconds)
+    best_seconds = min((peer.write_seconds for peer in _alternatives(own, peers)), default=reason.best_seconds)
+    return UnfitReason(reason.cause, own.write_seconds, best_seconds)
 
 
 def choose_successor(own: Vitals, peers: Mapping[str, Vitals]) -> str:
@@ -180,7 +180,7 @@ class Fitness:
             if reason is not None:
                 self._normal_seconds = reason.best_seconds
         if reason is not None and reason.is_slowness:
-            reason = _with_write_times(reason.cause, own, peers)
+            reason = _with_write_times(reason, own, peers)
         self._debounce.on_round(seconds, now, is_bad=reason is not None)
         self.reason = (reason or self.reason) if self._debounce.is_lasting else None
         self.displayed_reason = self.reason if self._is_displayed(now) else None
