@@ -7,6 +7,7 @@ import pytest
 from coreto.cli import main
 from coreto.cli.operate import control, find_cluster
 from coreto.cli.parser import parse
+from tests.support.advice import advised
 from tests.support.classroom import taught_cluster
 
 pytestmark = pytest.mark.processes
@@ -42,6 +43,19 @@ def test_other_cluster_is_used_with_a_warning(neighbour, capsys):
 def test_exec_only_reports_another_cluster(neighbour, capsys):
     assert main(["exec", "kill s3"]) == 4
     assert "Another cluster is running at 127.0.0.1:5555" in capsys.readouterr().err
+
+
+def test_commands_advised_for_another_cluster_reach_it(monkeypatch, tmp_path, capsys):
+    script = tmp_path / "script.txt"
+    script.write_text("/users\n", "utf-8")
+    with taught_cluster() as (cluster, _phones):
+        port = cluster.broker.rpartition(":")[2]
+        monkeypatch.setattr("platformdirs.user_data_dir", lambda *_names, **_options: str(tmp_path / "data"))
+        monkeypatch.setattr(find_cluster.locate_cluster, "__defaults__", (int(port),))
+        assert main(["exec", "status"]) == 4
+        _up, status, admin, chat = advised(capsys.readouterr().err, "only works with your own")
+        for command in (status, [*admin, "list"], [*chat, "--script", str(script)]):
+            assert main([*command, "--base-port", port]) == 0, command
 
 
 def test_shell_commands_accept_leader(capsys):
