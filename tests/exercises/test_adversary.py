@@ -270,7 +270,7 @@ def test_traffic_that_grows_slowly_without_end_is_a_flood_and_blames_its_send():
     source = edited(source, {"peer > self.id": "False", "ANSWER_SECONDS)": "ANSWER_SECONDS * (6 - self.id))"})
     failure = first_failure(source, range(2, 3), [1])[1].failure
     assert (failure.rule, source.split("\n")[failure.line - 1].strip()) == ("flood", echo)
-    assert "have grown" in failure.sentence
+    assert "actions per second" in failure.sentence
 
 
 def test_each_listed_survivor_is_a_mutant_of_its_program():

@@ -74,13 +74,13 @@ def test_failure_in_the_manual_is_that_of_the_starter(language):
     output = coreto("simulate", starter, language=language).stdout
     assert shown in output
     assert output.count(shown.splitlines()[2]) == 1
-    assert {"en": "left out", "pt": "omitidos"}[language] not in output
+    assert "omit" not in output
 
 
 def test_long_failure_repeats_its_sentence_and_says_that_steps_are_left_out():
     edits = {"self.store(clock=clock)": "self.store(clock=clock); self.set_timer('idle', 0.01); assert clock < 9"}
     Path("mine.py").write_text(solution_text("lamport", edits))
-    above, _legend, below = coreto("simulate", "mine.py").stdout.partition("steps left out: ")
+    above, _legend, below = coreto("simulate", "mine.py").stdout.partition("and omits ")
     assert "Your code raised AssertionError" in above
     assert "Your code raised AssertionError" in below
 
@@ -98,7 +98,7 @@ class Stuck(Node):
     output = coreto("simulate", "mine.py", "--page", "failure.html").stdout
     marked_lines = [line for line in output.splitlines() if line.startswith("!")]
     assert any('node 2 receives {"type": "election"}' in line for line in marked_lines)
-    assert 'node 1 still waits for its timer "answer", which was set to 200 s' in output
+    assert 'node 1 waits for its timer "answer", which was set to 200 s' in output
     assert "node 2 has no running timer" in output
     assert "mine.py:" not in output
     assert Path("failure.html").exists()
@@ -118,7 +118,10 @@ def test_endless_loop_inside_a_builtin_is_answered_with_its_line():
 
 def test_pass_of_the_chat_names_the_exercise_that_tests_elections():
     Path("mine.py").write_text(solution_text("replicated-chat"))
-    assert "majority-election tests elections" in coreto("simulate", "mine.py", "--level", "1", "--seeds", "0").stdout
+    assert (
+        "majority-election exercise tests elections"
+        in coreto("simulate", "mine.py", "--level", "1", "--seeds", "0").stdout
+    )
 
 
 @pytest.mark.parametrize("commands", ["q\n", ""])

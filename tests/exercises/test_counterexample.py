@@ -192,9 +192,9 @@ def true_actions(step):
                     + " (duplicated)" * action.is_duplicated
                 )
             case SetTimer():
-                yield f"sets the timer {action.name} to {describe(action.seconds)} s"
+                yield f"sets timer {action.name} to {describe(action.seconds)} s"
             case CancelTimer():
-                yield f"cancels the timer {action.name}" + ", which was not running" * (not action.was_running)
+                yield f"cancels timer {action.name}" + ", which was not running" * (not action.was_running)
             case Store():
                 yield "stores " + ", ".join(f"{name} = {text_of(action.packed_values[name])}" for name in action.names)
             case Report():
@@ -209,7 +209,7 @@ def check_actions(sentences, step):
         if sentence.startswith("sends "):
             message, _to, receivers = sentence.rpartition(" to ")
             stated += [f"{message} to {receiver}" for receiver in receivers.split(", ")]
-        elif sentence.startswith("further actions"):
+        elif sentence.startswith("actions not shown"):
             unlisted = int(sentence.split()[-1])
         else:
             stated.append(sentence)
@@ -229,7 +229,7 @@ def stored_values(node, steps):
 def check_sentence(sentence, step, truth):
     if step.kind is StepKind.RESTART:
         disk = ", ".join(f"{name} = {text}" for name, text in stored_values(step.node, truth.before(step)).items())
-        assert is_excerpt(sentence.partition("had stored ")[2], f"({disk or 'its disk is empty'})")
+        assert is_excerpt(sentence.partition("stored data ")[2], f"({disk or 'its disk is empty'})")
     if step.kind is StepKind.MESSAGE:
         first_arrival = next(arrival for arrival in truth.run.steps if arrival.subject is step.subject)
         sentence, _remark, time = sentence.partition(" (a duplicate: it first arrived at ")
@@ -238,10 +238,10 @@ def check_sentence(sentence, step, truth):
         " (it stays down)": step.kind is StepKind.CRASH
         and truth.run.failure.is_late
         and all(later.node != step.node for later in truth.after(step)),
-        " (the client repeats it)": step.kind is StepKind.REQUEST
+        " (client retry)": step.kind is StepKind.REQUEST
         and "text" in step.subject
         and any(earlier.subject == step.subject for earlier in truth.before(step)),
-        " (set at its start)": step.kind is StepKind.TIMER
+        " (set at startup)": step.kind is StepKind.TIMER
         and step.cause.kind is StepKind.START
         and step.cause not in truth.shown,
     }.items():
@@ -253,7 +253,7 @@ def check_sentence(sentence, step, truth):
             assert is_excerpt(sentence, f"node {node} receives {text_of(subject.packed)} from node {step.cause.node}")
             assert any(action is subject and action.receiver == node for action in step.cause.actions)
         case StepKind.TIMER:
-            assert sentence == f"the timer {subject} of node {node} fires"
+            assert sentence == f"timer {subject} fires on node {node}"
         case StepKind.REQUEST:
             assert sentence == f"node {node} gets the request {describe(subject)}"
         case StepKind.NETWORK if isinstance(subject, Partition):
@@ -266,7 +266,11 @@ def check_sentence(sentence, step, truth):
             assert sentence.startswith(f"for {describe(subject.duration)} s, ")
             assert re.findall(r"from node (\d)", sentence) == [str(subject.sender)] * bool(subject.sender)
             assert re.findall(r"to node (\d)", sentence) == [str(subject.receiver)] * bool(subject.receiver)
-            effects = {"LOSE": "are lost", "DELAY": f"{subject.delay} s late", "DUPLICATE": f"{subject.delay} s later"}
+            effects = {
+                "LOSE": "are lost",
+                "DELAY": f"arrive {subject.delay} s late",
+                "DUPLICATE": f"copy {subject.delay} s late",
+            }
             assert sentence.endswith(effects[subject.effect.name])
         case _:
             assert sentence.startswith(f"node {node} {step.kind.value}")
@@ -274,7 +278,7 @@ def check_sentence(sentence, step, truth):
 
 
 def check_path(sentence, step, truth):
-    ranges, count = re.fullmatch(r"lines passed: (.*?)(?: \(this node's total: (\d+) times\))?", sentence).groups()
+    ranges, count = re.fullmatch(r"lines run: (.*?)(?: \((\d+) times on this node\))?", sentence).groups()
     bounds = [[int(line) for line in part.split("-")] for part in ranges.split(", ") if part != "—"]
     assert [line for bound in bounds for line in range(bound[0], bound[-1] + 1)] == list(step.lines)
     assert {action.line for action in step.actions} <= set(step.lines)
@@ -347,7 +351,7 @@ def test_round_has_every_way_through_the_code_that_repeats_and_no_fault(case):
 def test_each_step_before_the_round_has_its_causes_shown_unless_the_notes_count_them(case):
     truth = copy(truth_of(case))
     whole = relevant_steps(truth.run, is_abridged=False)
-    lacking = re.findall(r"it lacks (\d+) of its causes", " ".join(notes(truth.run)))
+    lacking = re.findall(r"omits (\d+) of the steps that led to the loop", " ".join(notes(truth.run)))
     assert set(truth.shown) <= set(whole)
     assert len(whole) - len(truth.shown) == sum(map(int, lacking))
     truth.shown = whole
@@ -372,9 +376,9 @@ def test_notes_agree_with_the_run(case):
     steps = truth.run.steps
     legend, *sentences = notes(truth.run)
     if any(step not in truth.shown and step.kind is not StepKind.START for step in steps):
-        assert legend.endswith(f"steps left out: {len(steps) - len(truth.shown)} of {len(steps)}.")
+        assert legend.endswith(f"omits {len(steps) - len(truth.shown)} of {len(steps)} steps.")
     else:
-        assert "left out" not in legend
+        assert "omits" not in legend
     for sentence in sentences:
         if match := re.fullmatch(r"From step (\d+) on, node (\d) has no running timer\.", sentence):
             step = truth.shown[int(match[1]) - 1]
@@ -382,25 +386,27 @@ def test_notes_agree_with_the_run(case):
             assert is_left_without_timers(step, truth)
         elif match := re.fullmatch(r"At the end, node (\d) has no running timer\.", sentence):
             assert truth.state(int(match[1]), steps).timers == []
-        elif match := re.match(r"At the end, node (\d) still waits for its timer (.*), which", sentence):
+        elif match := re.match(r"The run ends while node (\d) waits for its timer (.*), which", sentence):
             assert match[2] in truth.state(int(match[1]), steps).timers
-        elif match := re.search(r'"(\w+)" arrived (\d+) times, at the nodes (.*), and last at (.*) s', sentence):
+        elif match := re.search(
+            r'"(\w+)" reached nodes (.*) a total of (\d+) times, most recently at (.*) s', sentence
+        ):
             requests = [step for step in steps if step.subject == {"text": match[1]}]
             nodes = describe({step.node for step in requests})
-            assert match.groups()[1:] == (str(len(requests)), nodes, f"{requests[-1].time:.3f}")
-        elif match := re.match(r"From (\S+) s until the run ends at (\S+) s, .* from step (\d+) on", sentence):
+            assert match.groups()[1:] == (nodes, str(len(requests)), f"{requests[-1].time:.3f}")
+        elif match := re.match(r"From (\S+) s until the run ends at (\S+) s, .* starting at step (\d+)", sentence):
             assert float(match[1]) - 0.001 < truth.round[0].time <= steps[-1].time < float(match[2]) + 0.001
             assert truth.shown[int(match[3]) - 1] is truth.round[0]
         elif match := re.fullmatch(
-            r"Node (\d) (?:after the round|at the end): (.*?)\.(?: Different.*: (.*)\.)?", sentence
+            r"Node (\d) (?:after the round|at the end): (.*?)\.(?: Changed by the end: (.*)\.)?", sentence
         ):
             moment = [*truth.before(truth.round[-1]), truth.round[-1]] if truth.round else steps
             then, last = (truth.state(int(match[1]), part).variables for part in (moment, steps))
             assert is_excerpt(match[2], ", ".join(f"{name} = {text}" for name, text in then.items()))
             changes = (f"{name} = {text}" for name, text in last.items() if then.get(name) != text)
             assert is_excerpt(match[3] or "", ", ".join(changes))
-        elif not sentence.startswith("The way into the loop is abridged"):
-            assert sentence.startswith("A crash before a store")
+        elif not sentence.startswith("The diagram omits"):
+            assert sentence.startswith("A crash just before a store")
             assert any(step.kind is StepKind.CRASH and step.subject for step in steps)
 
 
@@ -432,7 +438,7 @@ def test_duplicate_and_stored_values_are_shown():
     assert any("(a duplicate: " in step.sentence for step in truth_of("duplicated correction").told)
     told = truth_of("forgotten vote").told
     assert any("stores epoch = 1" in step.actions for step in told)
-    assert any(step.sentence.endswith("had stored (epoch = 1)") for step in told)
+    assert any(step.sentence.endswith("stored data (epoch = 1)") for step in told)
 
 
 @pytest.mark.nightly("a further flood; CI has floods in test_adversary.py and test_bad_code.py")
@@ -458,25 +464,25 @@ def test_long_diagram_marks_each_gap_and_says_where_all_steps_are():
     numbers = [int(match[1]) for row in rows if (match := re.match(r"[! ] *(\d+) +\d+\.\d{3}  ", row))]
     gap_count = sum(later > earlier + 1 for earlier, later in pairwise([0, *numbers]))
     assert 0 < gap_count == sum("⋮" in row for row in rows)
-    assert hint.endswith("--page and --json show those steps too.")
+    assert hint.endswith("use --page or --json to see them.")
 
 
 def test_timers_are_named_as_in_the_code():
     truth = truth_of("odd timers")
     assert set(re.findall(r"waits for its timer (.*?), which", " ".join(notes(truth.run)))) == {"2", '"2"', '(2, "x")'}
-    assert any(step.sentence.startswith("the timer 3 of node") for step in truth.told)
+    assert any(step.sentence.startswith("timer 3 fires on node") for step in truth.told)
 
 
 def test_step_that_only_cancels_the_last_timer_is_shown_and_marked():
     truth = truth_of("forgotten ping")
     pongs = [step for step in truth.told if 'receives {"type": "PING OK"}' in step.sentence]
-    assert {(step.is_evidence, *step.actions) for step in pongs} == {(True, 'cancels the timer "no pong"')}
+    assert {(step.is_evidence, *step.actions) for step in pongs} == {(True, 'cancels timer "no pong"')}
     assert f"From step {pongs[0].number} on, node {pongs[0].node} has no running timer." in notes(truth.run)
     assert any(step.sentence.endswith("crashes (it stays down)") for step in truth.told)
 
 
 def test_text_without_a_confirmation_is_said_to_have_been_repeated():
-    assert any("kept repeating" in sentence for sentence in notes(truth_of("no confirmation").run))
+    assert any("kept retrying" in sentence for sentence in notes(truth_of("no confirmation").run))
 
 
 def test_clocks_that_have_diverged_are_shown_with_the_readings_that_agreed():

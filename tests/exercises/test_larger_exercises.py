@@ -80,7 +80,7 @@ def test_example_is_in_the_manual_and_passes_a_correct_solution(name, language):
             "No order",
         ),
         ("key_value", {"self.store(cells=self.cells)": "pass"}, 3, "No order"),
-        ("key_value", {"self.set_timer(name, 0.5)": "pass"}, 2, "has no answer"),
+        ("key_value", {"self.set_timer(name, 0.5)": "pass"}, 2, "is still unanswered"),
     ],
 )
 def test_wrong_solution_fails_in_a_run_that_the_correct_one_passes(name, edits, level, sentence):
@@ -88,7 +88,7 @@ def test_wrong_solution_fails_in_a_run_that_the_correct_one_passes(name, edits, 
     search = task_search(source, TASKS[name])
     failed = next(result for seed in range(200) if (result := search.test_seed(level, seed)))
     assert sentence in failed.failure.sentence
-    assert failed.failure.is_late == (sentence == "has no answer")
+    assert failed.failure.is_late == (sentence == "is still unanswered")
     assert any(line.startswith("!") for line in diagram_of(failed, source))
     assert task_search(SOLUTIONS[name], TASKS[name]).inspect(failed.schedule) is None
 
@@ -146,11 +146,11 @@ assert [event.node for event in final] == run.up and final[0].time >= max(times,
     ("client", "words"),
     [
         ("yield 0, 9, {}", "(seconds, node, dict)"),
-        ("yield 0, 1, {'id': 1}, -1", "A timeout"),
+        ("yield 0, 1, {'id': 1}, -1", "is the timeout"),
         ("yield 0, 1, {'id': 'a'}", "No report can answer"),
         ("yield 0, 1, {}, 1", "No report can answer"),
-        ("while True: yield 0, 1, {}", "Limit this loop"),
-        ("for _ in range(6): yield 60, 1, {}", "Limit this loop"),
+        ("while True: yield 0, 1, {}", "Make sure this loop ends"),
+        ("for _ in range(6): yield 60, 1, {}", "Make sure this loop ends"),
         ("(yield 0, 1, {'id': 1}).data['x']", "KeyError"),
     ],
 )

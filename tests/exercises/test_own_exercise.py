@@ -83,7 +83,7 @@ def test_wrong_solution_is_shrunk_and_ends_with_the_named_steps_and_their_lines(
     assert sentence in failed.failure.sentence
     assert len(failed.schedule.requests) <= failed.schedule.node_count == 3
     assert len(story) == named_count
-    assert all(event.number and "lines passed" in event.sentence for event in story)
+    assert all(event.number and "lines run" in event.sentence for event in story)
 
 
 @pytest.mark.parametrize(
@@ -132,14 +132,14 @@ def requests(nodes, random):
 @pytest.mark.parametrize(
     ("edits", "place", "words"),
     [
-        ({CHECK_END: "def check_end(run)\n"}, "def check_end", "cannot read"),
+        ({CHECK_END: "def check_end(run)\n"}, "def check_end", "cannot parse"),
         ({CHECK_END: "def check_ends(run):\n"}, '"""', "lacks `def check_end(run)`"),
-        ({CHECK_END: "def check_end():\n"}, "def check_end", "as in `def check_end(run)`"),
-        ({'"""Write': 'TEXT = """Write'}, "TEXT", "text of the task"),
+        ({CHECK_END: "def check_end():\n"}, "def check_end", "like this: `def check_end(run)`"),
+        ({'"""Write': 'TEXT = """Write'}, "TEXT", "task description"),
         ({'"two-phase-commit"': '"../x"'}, "NAME", "letters"),
         ({'"two-phase-commit"': '"lamport"'}, "NAME", "another name"),
         ({": bool": ": set"}, "REPORTS", "The types are"),
-        ({'"restarts"]': '"crashes"]'}, '"crashes"]', 'no fault "crashes"'),
+        ({'"restarts"]': '"crashes"]'}, '"crashes"]', 'Unknown fault "crashes"'),
         ({"node, request\n": "0, request\n"}, "def requests", "(seconds, node, dict)"),
         ({"random.random() < 0.9": "{1}"}, "def requests", "(seconds, node, dict)"),
         ({'("t1", "t2", "t3")': "iter(str, 0)"}, "def requests", "up to 200"),
@@ -149,18 +149,18 @@ def requests(nodes, random):
         (in_check_report("run.seen = 1"), "run.seen", "read-only"),
         (in_check_report("len(report.data['commit'])"), "len(report", f"from line {line_with('self.report', RIGHT)}"),
         ({": bool": ": list[set]"}, "REPORTS", "The types are"),
-        ({": [],": ': {"node": 3},'}, '"node"', 'no key "node"'),
+        ({": [],": ': {"node": 3},'}, '"node"', 'Unknown level key "node"'),
         ({": [],": ': {"nodes": 26},'}, '"nodes"', "from 2 to 25"),
         ({": [],": ': {"nodes": [3, 4.0]},'}, '"nodes"', "from 2 to 25"),
         ({": [],": ': {"never_crash": [4]},'}, "never_", "from 1 to 3"),
         ({": [],": ': {"max_permanent_crashes": 3},'}, "max_", "from 1 to 2"),
         ({": [],": ': ["lossy-crashes"],'}, "lossy", "also needs"),
-        ({": [],": ': {"nodes": 2, "faults": ["permanent-crashes"]},'}, "permanent", "Too few nodes"),
+        ({": [],": ': {"nodes": 2, "faults": ["permanent-crashes"]},'}, "permanent", "which here means none"),
         ({": [],": ': {"nodes": 2, "never_crash": [1, 2], "faults": ["restarts"]},'}, "never_", "every node"),
         ({"start + random.uniform(0, 0.2)": '"end"'}, "def requests", '"setup" or "final"'),
         (in_check_report("raise SystemExit"), "raise", "SystemExit"),
-        (in_check_report("return False"), "def check_report", "return nothing"),
-        (in_check_report("run.fail('x', 1)"), "run.fail", "and then events"),
+        (in_check_report("return False"), "def check_report", "must not return a value"),
+        (in_check_report("run.fail('x', 1)"), "run.fail", "followed by events"),
         (in_check_report("SEEN.append(1); run.fail('x')") | {"NAME": "SEEN = []\nNAME"}, "SEEN", "variable SEEN"),
     ],
 )
@@ -189,7 +189,7 @@ def test_message_that_a_later_partition_loses_is_marked():
     failed = tested.inspect(Schedule(seed=0, node_count=3, faults=(partition,), requests=(vote,)))
     step = tell(failed.run, 3)[0]
     assert step.lost_receivers == [1]
-    assert "lost on its way" in step.actions[-1]
+    assert "dropped in transit" in step.actions[-1]
 
 
 def test_node_that_keeps_reporting_fails_at_its_line():

@@ -55,9 +55,9 @@ def test_second_part_imports_the_first_a_package_and_the_library(capsys):
     ("top", "body", "line", "words"),
     [
         ("", "1 / 0", 3, "ZeroDivisionError"),
-        ("", "if:", 3, "cannot read this"),
+        ("", "if:", 3, "cannot parse this"),
         ("import time", "time.time()", 3, "self.now()"),
-        ("", "open('x')", 3, "no files"),
+        ("", "open('x')", 3, "cannot use files"),
         ("import task", "pass", 1, "cannot use task"),
         ("from ... import x", "pass", 1, "cannot use"),
         ("seen = []", "seen.append(1)", 1, "share the variable seen"),
@@ -102,8 +102,8 @@ def test_broken_library_is_a_mistake_of_the_task(line):
 
 def test_explanation_names_the_long_timer_and_the_lines_of_each_file():
     text = explanation_of(SLOW_RETRY)
-    assert 'timer "oi", which was set to 150 s. Is the delay in line links.py:7' in text
-    assert "lines passed: first.py:5, links.py:6-7" in text
+    assert 'timer "oi", which was set to 150 s. Is the delay on line links.py:7' in text
+    assert "lines run: first.py:5, links.py:6-7" in text
     level, seed = map(int, re.search(r"level=(\d+), seeds=(\d+)", text).groups())
     assert explanation_of({}, level=level, seeds=seed) == text
 
@@ -159,7 +159,7 @@ def test_bad_argument_is_an_error_and_not_a_pass(options):
 @pytest.mark.parametrize(
     ("value", "advice"),
     [
-        ("{'a': [{1}]}", "{1} has the type set. Convert it with sorted()"),
+        ("{'a': [{1}]}", "{1} is of type set. Convert it with sorted()"),
         ("{(1, 2): 3}", "key (1, 2) is a tuple"),
         ("enum.Enum('Kind', 'PUT').PUT", "with .name"),
         ("dataclasses.make_dataclass('Entry', ['term'])(1)", "with dataclasses.asdict()"),

@@ -67,14 +67,14 @@ def test_long_diagram_keeps_the_refusal_and_the_message_that_corrupt_a_log():
 
 
 def test_restart_that_leaves_a_text_on_the_disk_alone_is_told():
-    assert_in_order(explain("log not loaded")[0], ("", 'restarts with "m1" on its disk, but in no variable.*20-'))
+    assert_in_order(explain("log not loaded")[0], ("", 'restarts with "m1" on its disk, but not in memory.*20-'))
 
 
 def test_doubled_text_is_told_with_the_store_that_doubles_it():
     assert_in_order(
         explain("repeated request")[0],
         ("self.store(log=", '"m1"$'),
-        ("self.append(text) → self.store(log=", "once more"),
+        ("self.append(text) → self.store(log=", " again"),
     )
 
 
@@ -90,7 +90,7 @@ def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
 
 
 def test_lower_winner_is_told_with_the_higher_node_that_did_not_answer():
-    assert_in_order(explain("no OK")[0], ("", "node 3 does not answer node 1"), ("self.report(", "node 1"))
+    assert_in_order(explain("no OK")[0], ("", "node 3 does not reply to node 1"), ("self.report(", "node 1"))
 
 
 @pytest.mark.parametrize("bug", BUGS)
@@ -141,4 +141,4 @@ def test_closing_table_lists_the_last_restart_of_a_named_node_with_its_lines():
     failure = Failure("check_end:1", "A write was lost.", evidence=(write, read))
     story = story_of(Run([write, earlier, last, unrelated, read, too_late], failure, 6), "")
     assert [event.step for event in story] == [write, last, read]
-    assert story[1].sentence == "node 1 restarts, with only what it had stored (lines passed: 8-9)"
+    assert story[1].sentence == "node 1 restarts with only its stored data (lines run: 8-9)"

@@ -183,7 +183,7 @@ class Exercise(NamedTuple):
         if only is None:
             return numbers
         if only not in numbers:
-            raise ValueError(_("The exercise {name} has the levels 1 to {count}.", name=self.name, count=len(numbers)))
+            raise ValueError(_("Exercise {name} has levels 1 to {count}.", name=self.name, count=len(numbers)))
         return range(only, only + 1)
 
     def level_title(self, level_number: int) -> str:
@@ -277,8 +277,8 @@ def name_in(word: str) -> str:
 
 def unknown_exercise_sentence(name: str) -> str:
     return _(
-        "If {name} is a teacher's own exercise, name its file: --exercise FILE. Coreto has none of that name. The "
-        "exercises are: {names}.",
+        "Coreto has no exercise named {name}. For a teacher's exercise, pass its file: --exercise FILE. The exercises "
+        "are: {names}.",
         name=excerpt(name),
         names=", ".join(EXERCISES),
     )
@@ -349,7 +349,7 @@ _IN_ORDER = (
     ),
     Exercise(
         "majority-election",
-        N_("Write an election by majority"),
+        N_("Write a majority election"),
         "failover",
         MajorityJudge,
         (
@@ -382,8 +382,8 @@ _IN_ORDER = (
             _PARTITIONS,
         ),
         blind_spot=N_(
-            "This judge sees only the chat, so it often misses a bug in your election, such as a vote that is "
-            "forgotten or counted twice. The exercise majority-election tests elections harder."
+            "This judge sees only the chat, so it often misses election bugs, such as a vote that is forgotten or "
+            "counted twice. The majority-election exercise tests elections more thoroughly."
         ),
         aimed_runs=((), (draw_strikes,), (draw_strikes, draw_scattering), (draw_strikes,) * 2),
     ),

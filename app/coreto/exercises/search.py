@@ -43,7 +43,7 @@ def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -
     if exercise_file is not None:
         exercise = load_exercise(exercise_file)
         if isinstance(name, str) and name != exercise.name:
-            sentence = _("This file is for {name}, but {due} was due.", name=excerpt(name), due=exercise.name)
+            sentence = _("This file is for {name}, but the assignment is {due}.", name=excerpt(name), due=exercise.name)
             raise FailureError(Failure("exercise", sentence, line=solution.line_of("exercise")))
         return exercise
     if isinstance(name, str) and name in EXERCISES:
@@ -262,8 +262,8 @@ def _not_repeatable(solution: Solution, action_line: int | None = None) -> Failu
     """Blame the line that uses unseeded randomness, or else the line of the first action that differed."""
     line = solution.line_of_unseeded_chance() or action_line
     sentence = _(
-        "Two runs with the same seed went differently, so a failure could not be repeated. Take chance only from "
-        "functions such as random.uniform(), and not from random.Random(), id() or hash(). Do not call "
-        "random.seed(): Coreto sets the seed."
+        "Two runs with the same seed behaved differently, so failures can't be reproduced. For randomness, use "
+        "functions such as random.uniform(), not random.Random(), id() or hash(). Do not call random.seed(): Coreto "
+        "sets the seed."
     )
     return FailureError(Failure("not-repeatable", sentence, line=line))

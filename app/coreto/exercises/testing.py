@@ -113,7 +113,9 @@ class _Test:
         """Return the explanation, and the runs to replay."""
         exercise = search.exercise
         if self._due_name not in (None, exercise.name):
-            sentence = _("This file is for {name}, but {due} was due.", name=exercise.name, due=self._due_name)
+            sentence = _(
+                "This file is for {name}, but the assignment is {due}.", name=exercise.name, due=self._due_name
+            )
             raise FailureError(Failure("exercise", sentence))
         levels = exercise.level_numbers(level)
         for number in levels:
@@ -167,6 +169,9 @@ def _seed_list(seeds: int | Iterable[int]) -> list[int]:
     numbers = list(islice(seeds, SEEDS_MAX + 1)) if isinstance(seeds, Iterable) else [seeds]
     if not 0 < len(numbers) <= SEEDS_MAX or not all(type(seed) is int and seed >= 0 for seed in numbers):
         raise ValueError(
-            _("seeds must be a whole number from 0 up, or 1 to {count} of them, such as range(20).", count=SEEDS_MAX)
+            _(
+                "seeds must be a non-negative integer, or a sequence of 1 to {count} of them, such as range(20).",
+                count=SEEDS_MAX,
+            )
         )
     return numbers

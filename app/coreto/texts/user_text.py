@@ -63,7 +63,7 @@ def read_file(path: Path, bytes_max: int, fallback_encoding: str = "") -> str:
     if raw.startswith(_DOCUMENTS):
         raise UnreadableError(_('the file is a document: save it again with "Save as", as plain text'))
     if len(raw) > bytes_max:
-        raise UnreadableError(_("the file has more than {limit} bytes", limit=bytes_max))
+        raise UnreadableError(_("the file is larger than {limit} bytes", limit=bytes_max))
     encoding = encoding_of(raw)
     # Use the fallback only if the file has no valid UTF-8 beyond ASCII. Otherwise it is UTF-8 with a damaged byte.
     uses_fallback = fallback_encoding and encoding == "utf-8" and raw.decode("utf-8", "ignore").isascii()

@@ -1,14 +1,14 @@
 """Write the bully election.
 
-Whenever a node learns who the coordinator is, even if it is itself, it calls self.report(coordinator=3).
+Whenever a node learns who the coordinator is (possibly itself), it calls self.report(coordinator=3).
 
-1. Within 10 s after the last fault, every node that is up has reported the highest node that is up, and stays with it.
+1. Within 10 s of the last fault, every node that is up has reported the highest node that is up, and sticks to it.
 2. A node never reports itself while a higher node has been up since the start, or for 3 s.
 
 The network loses nothing, and a message takes at most 0.05 s. Crashes aren't announced: detect them with a timeout.
 A node that restarts must report again. There are no requests.
 
-This file runs, and fails. See why: coreto simulate bully_election.py
+This starter runs but doesn't pass yet. To see why: coreto simulate bully_election.py
 What a node can do: coreto guide exercises
 """
 

@@ -1,16 +1,16 @@
 """Write a Lamport clock.
 
-A client's request is {"to": 2, "text": "m1"}. Send the text to that node, and report both ends with your clock:
+A client's request is {"to": 2, "text": "m1"}. Send the text to that node, and report the clock at both ends:
 
     self.report(sent="m1", clock=1)        at the sender
     self.report(received="m1", clock=2)    at the receiver
 
-1. A send has a higher clock than everything that its node has reported before.
-2. A receipt has at least the clock of its send, and a node's clock never goes back, not even after a crash.
+1. A send's timestamp is higher than any that the node has reported before.
+2. A receive's timestamp is at least that of its send. A node's clock never goes back, even after a crash.
 
-You need not add 1 on receipt (Lamport does, the course does not), nor repeat a lost message, nor drop a duplicate.
+You don't have to add 1 on receipt (Lamport does, the course doesn't), resend lost messages or drop duplicates.
 
-This file runs, and fails. See why: coreto simulate lamport.py
+This starter runs but doesn't pass yet. To see why: coreto simulate lamport.py
 What a node can do: coreto guide exercises
 """
 

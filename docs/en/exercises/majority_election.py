@@ -1,17 +1,17 @@
-"""Write an election by majority.
+"""Write a majority election.
 
-Whenever a node learns who the coordinator is, even if it is itself, it calls self.report(coordinator=3, epoch=1).
+Whenever a node learns who the coordinator is (possibly itself), it calls self.report(coordinator=3, epoch=1).
 An epoch (Raft's "term") is a number that you choose for each election. Any node may win.
 
 1. An epoch never has two coordinators.
 2. A node wins only if it can reach a majority of all nodes, itself included.
-3. The epochs that a node reports never go down, not even after a crash.
-4. Within 10 s after the last fault, all nodes that are up have reported the same coordinator, which is up too.
-   They then stay with it.
+3. The epochs that a node reports never decrease, even after a crash.
+4. Within 10 s of the last fault, all nodes that are up have reported the same coordinator, which is up too.
+   After that, the coordinator doesn't change.
 
 A minority of the nodes may stay down. A node that restarts must report again. There are no requests.
 
-This file runs, and fails. See why: coreto simulate majority_election.py
+This starter runs but doesn't pass yet. To see why: coreto simulate majority_election.py
 What a node can do: coreto guide exercises
 """
 

@@ -1,17 +1,17 @@
-"""Write a replicated chat that loses no ✓. Solve majority-election first, and bring its code.
+"""Write a replicated chat that loses no ✓. Solve majority-election first, and reuse that code.
 
-A client's request is {"text": "m1"}; each client has a text of its own. Until it gets its ✓, it repeats the request
-every 0.25 s, each time to the next node. So a node that is not the coordinator may ignore requests.
+A client's request is {"text": "m1"}; each client sends a different text. Until it gets its ✓, the client retries
+every 0.25 s, each time on the next node, so a node that is not the coordinator may ignore requests.
 
     self.report(confirmed="m1")       gives the client its ✓; any node may do this
     self.report(chat=["m1", "m2"])    shows this node's whole chat; call it whenever the chat grows
 
-1. Of any two chats that are ever shown, one is a prefix of the other, and no text is in a chat twice.
-2. Within 10 s after the last fault, every text has its ✓, and is in the chat of every node that is up.
+1. Of any two chats that are ever shown, one is a prefix of the other, and no text appears twice in a chat.
+2. Within 10 s of the last fault, every text has its ✓, and is in the chat of every node that is up.
 
 A minority of the nodes may stay down. A node that restarts must show its chat again.
 
-This file runs, and fails. See why: coreto simulate replicated_chat.py
+This starter runs but doesn't pass yet. To see why: coreto simulate replicated_chat.py
 What a node can do: coreto guide exercises
 """
 

@@ -3,12 +3,12 @@
 Sempre que um nó descobre quem é o coordenador, mesmo que seja ele próprio, chama self.report(coordinator=3).
 
 1. Até 10 s depois da última falha, todo nó no ar informou o maior nó que está no ar, e não muda mais de ideia.
-2. Um nó nunca informa a si mesmo enquanto um nó maior está no ar desde o início, ou há 3 s.
+2. Um nó nunca se declara coordenador se um nó maior está no ar desde o início ou há pelo menos 3 s.
 
-A rede não perde nada, e uma mensagem leva no máximo 0,05 s. Ninguém avisa de uma queda: perceba-a pelo silêncio.
+A rede não perde nada, e uma mensagem leva no máximo 0,05 s. As quedas não são avisadas: detecte-as por timeout.
 Um nó que reinicia precisa informar de novo. Não há requisições.
 
-Este arquivo roda, e falha. Veja por quê: coreto simulate bully_election.py
+Este arquivo inicial roda, mas ainda não passa. Para ver por quê: coreto simulate bully_election.py
 O que um nó pode fazer: coreto guide exercises
 """
 

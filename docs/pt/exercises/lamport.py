@@ -2,15 +2,15 @@
 
 A requisição de um cliente é {"to": 2, "text": "m1"}. Envie o texto a esse nó e informe o relógio nas duas pontas:
 
-    self.report(sent="m1", clock=1)        em quem envia
-    self.report(received="m1", clock=2)    em quem recebe
+    self.report(sent="m1", clock=1)        no remetente
+    self.report(received="m1", clock=2)    no destinatário
 
-1. Um envio tem relógio maior do que tudo o que o mesmo nó informou antes.
-2. Um recebimento tem pelo menos o relógio do envio, e o relógio de um nó nunca volta, nem depois de uma queda.
+1. O timestamp de um envio é maior que todos os que o nó já informou.
+2. O timestamp de um recebimento é maior ou igual ao do envio. O relógio de um nó nunca volta, nem após uma queda.
 
 Não é preciso somar 1 ao receber (Lamport soma; a disciplina, não), reenviar o que se perdeu, nem descartar duplicatas.
 
-Este arquivo roda, e falha. Veja por quê: coreto simulate lamport.py
+Este arquivo inicial roda, mas ainda não passa. Para ver por quê: coreto simulate lamport.py
 O que um nó pode fazer: coreto guide exercises
 """
 

@@ -11,7 +11,7 @@ A época (o "term" do Raft) é um número que você escolhe para cada eleição.
 
 Uma minoria dos nós pode ficar fora do ar para sempre. Um nó que reinicia precisa informar de novo. Não há requisições.
 
-Este arquivo roda, e falha. Veja por quê: coreto simulate majority_election.py
+Este arquivo inicial roda, mas ainda não passa. Para ver por quê: coreto simulate majority_election.py
 O que um nó pode fazer: coreto guide exercises
 """
 

@@ -56,4 +56,4 @@ def check_end(run):
             run.fail(f"o nó {vote.node} não decidiu {name}", vote)
         must_commit = all_agreed(run, name) and not run.has_faults
         if must_commit and not own[0].data["commit"]:
-            run.fail(f"{name} está abortada sem motivo", own[0])
+            run.fail(f"{name} foi abortada sem motivo", own[0])

@@ -82,8 +82,8 @@ class FloodGuard:
         # The failure names the line that raises it, so wait until the line that causes the most steps runs again.
         if self._action_count > self._actions_max and line == self._busiest_line():
             sentence = _(
-                "This is a flood: more than {count} messages, timers and other actions in {seconds} s. "
-                "Does each message cause more messages, or is a timer too short?",
+                "The nodes flooded the simulation with more than {count} messages, timers and other actions in "
+                "{seconds} s. Does each message cause more messages, or is a timer too short?",
                 count=self._actions_max,
                 seconds=TICK_SECONDS,
             )
@@ -110,8 +110,8 @@ class FloodGuard:
         has_grown = [later > earlier * GROWTH_MIN for later, earlier in pairwise(counts)]
         if len(has_grown) == self._growing_seconds and all(has_grown):
             sentence = _(
-                "This is a flood: in {seconds} s without a new fault, the nodes' actions have grown from {first} to "
-                "{last} a second. Does something repeat that should end?",
+                "The nodes flooded the simulation: in {seconds} s without a new fault, they went from {first} to "
+                "{last} actions per second. Is something repeating that should have stopped?",
                 seconds=self._growing_seconds,
                 first=counts[-1],
                 last=counts[0],

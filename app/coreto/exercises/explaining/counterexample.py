@@ -151,14 +151,16 @@ def notes(run: Run) -> list[str]:
     if loop and loop.flooding_steps:
         legend = _("! marks the steps that make up most of the flood.")
     elif not run.failure.is_late:
-        legend = _("! marks where the bug shows.")
+        legend = _("! marks where the bug shows up.")
     elif run.failure.evidence or loop:
-        legend = _("! marks the steps that these sentences are about.")
+        legend = _("! marks the steps involved in the failure.")
     else:
-        legend = _("! marks the last step of each node that may be stuck, and where a node's last timer ended.")
+        legend = _(
+            "! marks the last step of each node that may be stuck, and any step that left a node without a timer."
+        )
     if has_untold_steps(run):
         legend += " " + _(
-            "The diagram follows the causes backwards; steps left out: {count} of {total}.",
+            "The diagram traces the failure back to its causes and omits {count} of {total} steps.",
             count=len(run.steps) - len(relevant_steps(run)),
             total=len(run.steps),
         )
@@ -199,14 +201,14 @@ def long_timer_hints(run: Run) -> list[str]:
     hints: dict[int, str] = {}
     for (node, name), timer in timers.items():
         if timer.seconds >= GOAL_SECONDS and name in running[node]:
-            advice = _("Is the delay in line {line} too long? It is in seconds, not milliseconds.", line=timer.line)
+            advice = _("Is the delay on line {line} too long? It is in seconds, not milliseconds.", line=timer.line)
             hints.setdefault(timer.line, f"{_waiting_sentence(node, name, timer.seconds)} {advice}")
     return list(hints.values())[:LONG_TIMERS_MAX]
 
 
 def _waiting_sentence(node: int, name: str, seconds: float) -> str:
     return _(
-        "At the end, node {node} still waits for its timer {name}, which was set to {seconds} s.",
+        "The run ends while node {node} waits for its timer {name}, which was set to {seconds} s.",
         node=node,
         name=_short(name),
         seconds=describe(seconds),
@@ -281,15 +283,15 @@ def _numbers(run: Run) -> dict[Step, int]:
 
 
 def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
-    """Return remarks on steps that need knowledge of other steps, such as "the client repeats it"."""
+    """Return remarks on steps that need knowledge of other steps, such as "client retry"."""
     assert run.failure is not None
-    remarks = {step: _("set at its start") for step in numbers if is_first_timer(step) and step.cause not in numbers}
+    remarks = {step: _("set at startup") for step in numbers if is_first_timer(step) and step.cause not in numbers}
     request_ids = set()
     for step in run.steps:
         # A repeated request is the same object. Two requests that are merely equal come from different clients.
         if step.is_client_request:
             if id(step.subject) in request_ids:
-                remarks[step] = _("the client repeats it")
+                remarks[step] = _("client retry")
             request_ids.add(id(step.subject))
     remarks |= _remarks_on_duplicates(run)
     remarks |= _remarks_on_disks(run)
@@ -320,20 +322,20 @@ def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
 
 
 def _path_sentence(step: Step, count: int) -> str:
-    sentence = _("lines passed: {lines}", lines=_short(step.line_ranges) or "—")
-    return _("{lines} (this node's total: {count} times)", lines=sentence, count=count) if count > 1 else sentence
+    sentence = _("lines run: {lines}", lines=_short(step.line_ranges) or "—")
+    return _("{lines} ({count} times on this node)", lines=sentence, count=count) if count > 1 else sentence
 
 
 def _loop_sentences(run: Run, loop: Loop) -> Iterator[str]:
     yield _(
-        "From {start} s until the run ends at {end} s, the nodes keep passing the same lines. The round, from step "
-        "{number} on, has an example of each way through your code.",
+        "From {start} s until the run ends at {end} s, the nodes keep running the same lines. The round starting at "
+        "step {number} shows each path through your code.",
         start=f"{run.steps[loop.start].time:.3f}",
         end=f"{run.end_time:.3f}",
         number=_numbers(run)[loop.round[0]],
     )
     if omitted_count := len(relevant_steps(run, is_abridged=False)) - len(relevant_steps(run)):
-        yield _("The way into the loop is abridged: it lacks {count} of its causes.", count=omitted_count)
+        yield _("The diagram omits {count} of the steps that led to the loop.", count=omitted_count)
 
 
 def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
@@ -353,7 +355,7 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
         else:
             sentence = _("Node {node} at the end: {values}.", node=node, values=_assignments(state.variables))
         changes = _edits(state.variables, last_states[node].variables)
-        yield sentence + (" " + _("Different at the end: {values}.", values=changes) if changes else "")
+        yield sentence + (" " + _("Changed by the end: {values}.", values=changes) if changes else "")
 
 
 def _repetition_sentences(run: Run) -> Iterator[str]:
@@ -363,8 +365,8 @@ def _repetition_sentences(run: Run) -> Iterator[str]:
         requests = [step for step in run.steps if step.is_client_request and step.subject is named.subject]
         if len(requests) > 1:
             yield _(
-                "The client kept repeating its request: {text} arrived {count} times, at the nodes {nodes}, and last "
-                "at {time} s.",
+                "The client kept retrying: {text} reached nodes {nodes} a total of {count} times, most recently at "
+                "{time} s.",
                 text=describe(named.text),
                 count=len(requests),
                 nodes=describe({step.node for step in requests}),
@@ -375,8 +377,8 @@ def _repetition_sentences(run: Run) -> Iterator[str]:
 def _interruption_sentences(run: Run) -> Iterator[str]:
     if any(step.kind is StepKind.CRASH and step.subject is not None for step in run.steps):
         yield _(
-            "A crash before a store cuts a handler off. Its actions end there, but its variables are shown as if it "
-            "had finished."
+            "A crash just before a store interrupts the handler. Its actions stop there, but its variables are shown "
+            "as if it had finished."
         )
 
 
@@ -396,7 +398,7 @@ def _sentence(step: Step, node_count: int) -> str:
         case StepKind.START:
             return _("node {node} starts", node=node)
         case StepKind.RESTART:
-            return _("node {node} restarts, with only what it had stored", node=node)
+            return _("node {node} restarts with only its stored data", node=node)
         case StepKind.MESSAGE:
             assert step.cause is not None
             message = _outline(describe(unpack(subject.packed)))
@@ -404,11 +406,11 @@ def _sentence(step: Step, node_count: int) -> str:
                 "node {node} receives {message} from node {sender}", node=node, message=message, sender=step.cause.node
             )
         case StepKind.TIMER:
-            return _("the timer {name} of node {node} fires", node=node, name=_short(subject))
+            return _("timer {name} fires on node {node}", node=node, name=_short(subject))
         case StepKind.REQUEST:
             return _("node {node} gets the request {request}", node=node, request=_short(describe(subject)))
         case StepKind.CRASH if subject is not None:
-            return _("node {node} crashes, just before the store in line {line}", node=node, line=subject.line)
+            return _("node {node} crashes just before the store on line {line}", node=node, line=subject.line)
         case StepKind.CRASH:
             return _("node {node} crashes", node=node)
         case StepKind.NETWORK if isinstance(subject, Partition):
@@ -436,7 +438,7 @@ def _link_sentence(fault: LinkFault) -> str:
         return _("for {seconds} s, {messages} are lost", **fields)
     if fault.effect is LinkEffect.DELAY:
         return _("for {seconds} s, {messages} arrive {delay} s late", **fields)
-    return _("for {seconds} s, {messages} arrive twice, the copy {delay} s later", **fields)
+    return _("for {seconds} s, {messages} are duplicated, with the copy {delay} s late", **fields)
 
 
 def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
@@ -452,7 +454,7 @@ def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
         else:
             yield _action_sentence(actions, disk)
     if skipped_count:
-        yield _("further actions, not listed: {count}", count=skipped_count)
+        yield _("actions not shown: {count}", count=skipped_count)
 
 
 def _action_groups(actions: list[Action]) -> Iterator[list[Action]]:
@@ -468,11 +470,11 @@ def _action_sentence(actions: list[Action], disk: dict[str, str]) -> str:
             message = _outline(describe(unpack(action.packed)))
             return _("sends {message} to {receivers}", message=message, receivers=receivers)
         case SetTimer():
-            return _("sets the timer {name} to {seconds} s", name=_short(action.name), seconds=describe(action.seconds))
+            return _("sets timer {name} to {seconds} s", name=_short(action.name), seconds=describe(action.seconds))
         case CancelTimer(was_running=True):
-            return _("cancels the timer {name}", name=_short(action.name))
+            return _("cancels timer {name}", name=_short(action.name))
         case CancelTimer():
-            return _("cancels the timer {name}, which was not running", name=_short(action.name))
+            return _("cancels timer {name}, which was not running", name=_short(action.name))
         case Store():
             values = {name: describe(unpack(packed)) for name, packed in action.packed_values.items()}
             texts = [_stored_text(name, disk.get(name), text) for name, text in values.items()]
@@ -489,7 +491,7 @@ def _receiver_text(send: Send) -> str:
     if send.never_arrives and send.is_lost_in_crash:
         return _("{node} (lost in the sender's crash)", node=send.receiver)
     if send.never_arrives:
-        return _("{node} (lost on its way, in a partition)", node=send.receiver)
+        return _("{node} (dropped in transit by a partition)", node=send.receiver)
     return _("{node} (duplicated)", node=send.receiver) if send.is_duplicated else str(send.receiver)
 
 

@@ -47,11 +47,11 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
             yield MARGIN + "⋮ " + _("steps {first} to {last}", first=previous_number + 1, last=step.number - 1)
         previous_number = step.number
         if step is first_of_round:
-            yield MARGIN + "═══ " + _("one round of what repeats from here on") + " ═══"
+            yield MARGIN + "═══ " + _("one round of the repeating steps") + " ═══"
         yield from _step_lines(step, columns)
     if len(steps) < told_count:
         yield ""
-        yield from wrap_text(_("⋮ is left out here; --page and --json show those steps too."), columns)
+        yield from wrap_text(_("⋮ marks omitted steps; use --page or --json to see them."), columns)
 
 
 def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
@@ -60,7 +60,7 @@ def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
     rows = [(event.number or "-", event.place, event.sentence) for event in story]
     place_width = max(map(len, (headings[1], *(event.place for event in story))))
     has_causes = any(event.is_decisive for event in story)
-    title = _("what happened") if has_causes else _("what the check saw (the cause may be elsewhere)")
+    title = _("what happened") if has_causes else _("symptoms (the cause may be elsewhere)")
     for number, line, sentence in [(*headings, title), *rows] if rows else ():
         lead = f"{number:>{len(headings[0])}}  {line:>{place_width}}  "
         first, *others = wrap_text(sentence, _text_width(columns, len(lead)), "  ")

@@ -151,7 +151,7 @@ class _Teller:
             elif change.count_after == 0 and copies.text == self._failure.texts[0]:
                 yield Event(step, change.line, _("node {node} overwrites {text} on its disk", **fields))
             elif change.count_after > change.count_before:
-                yield Event(step, change.line, _("node {node} stores {text} once more", **fields))
+                yield Event(step, change.line, _("node {node} stores {text} again", **fields))
 
     def _memory_events(self, copies: DiskCopies) -> Iterator[Event]:
         """Yield each crash of a node that had the text only in a variable."""
@@ -166,7 +166,7 @@ class _Teller:
             if crash.node not in copies.holders(arrival):
                 sentence = _("node {node} has {text} in a variable, but not on its disk", **fields)
                 yield Event(arrival, None, sentence + _of_lines(arrival))
-            yield Event(crash, None, _("node {node} crashes, and forgets {text}", **fields))
+            yield Event(crash, None, _("node {node} crashes and loses {text}", **fields))
 
     def _unloaded_events(self, copies: DiskCopies) -> Iterator[Event]:
         """Yield each restart that leaves the text on a node's disk, but not in its variables, where it was before the
@@ -176,7 +176,7 @@ class _Teller:
             is_forgotten = copies.is_in_memory(before_crash) and not copies.is_in_memory(restart)
             if is_forgotten and restart.node in copies.holders(restart):
                 fields = {"node": restart.node, "text": describe(copies.text)}
-                sentence = _("node {node} restarts with {text} on its disk, but in no variable", **fields)
+                sentence = _("node {node} restarts with {text} on its disk, but not in memory", **fields)
                 yield Event(restart, None, sentence + _of_lines(restart))
 
     def _report_of(self, copies: DiskCopies, step: Step) -> Event:
@@ -188,7 +188,7 @@ class _Teller:
         report = next(report for report in _reports(step) if copies.count_in(report.result.get(key)))
         fields = {"node": step.node, "text": describe(copies.text)}
         if key == "confirmed":
-            sentence = _("node {node} gives {text} its ✓", **fields)
+            sentence = _("node {node} confirms {text} (✓)", **fields)
         else:
             sentence = _("node {node} shows {text}", **fields)
         # A higher count proves nothing, because a disk may have the text in an entry that is going to be replaced.
@@ -276,7 +276,7 @@ class _Teller:
                         fields = {"node": win.node, "sender": second.cause and second.cause.node}
                         yield Event(second, None, _("node {node} receives a second copy from node {sender}", **fields))
                 count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
-                heard = _("with these messages, only {count} of {total} back it", count=count, total=self._node_count)
+                heard = _("these messages give it only {count} of {total} votes", count=count, total=self._node_count)
                 yield _report_event(win, f"; {heard}" if answers and 2 * count <= self._node_count else "")
         if len(wins) > 1 and wins[0] and wins[1]:
             yield from self._restarts_of_shared_voters(wins[0], wins[1])
@@ -305,11 +305,11 @@ class _Teller:
                     yield Event(
                         reply,
                         None,
-                        _("node {node} receives the answer of node {sender}", node=win.node, sender=arrival.node)
+                        _("node {node} receives a reply from node {sender}", node=win.node, sender=arrival.node)
                         + _of_lines(reply),
                     )
                 if not any(send.receiver == win.node for send in _sends(arrival)):
-                    sentence = _("node {node} does not answer node {sender}", node=arrival.node, sender=win.node)
+                    sentence = _("node {node} does not reply to node {sender}", node=arrival.node, sender=win.node)
                     yield Event(arrival, None, sentence + _of_lines(arrival))
         yield _report_event(win)
 
@@ -360,7 +360,7 @@ class _Teller:
                     sentence = _("node {node} stores {text}", node=step.node, text=values)
                     yield Event(storing, store.line, sentence)
                 disk = _assignments(crash.disk) or _("its disk is empty")
-                sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+                sentence = _("node {node} restarts with only its stored data", node=step.node)
                 yield Event(step, None, f"{sentence}: {disk}")
                 for name, value in self._changes(step).items():
                     if crash.disk.get(name) != value and name in (*crash.disk, *self._lost_names(step)):
@@ -394,7 +394,7 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
         elif step.kind is StepKind.CRASH:
             sentence = _("node {node} crashes", node=step.node)
         elif step.kind is StepKind.RESTART:
-            sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+            sentence = _("node {node} restarts with only its stored data", node=step.node)
         else:
             continue
         yield Event(step, report.line if report else None, sentence + _of_lines(step), is_decisive=False)
@@ -412,7 +412,7 @@ def _last_restart(steps: list[Step], evidence: tuple[Step, ...]) -> list[Event]:
             remaining.remove(step)
             named_nodes.add(step.node)
         elif remaining and step.kind is StepKind.RESTART and step.node in named_nodes:
-            sentence = _("node {node} restarts, with only what it had stored", node=step.node)
+            sentence = _("node {node} restarts with only its stored data", node=step.node)
             events = [Event(step, None, sentence + _of_lines(step), is_decisive=False)]
     return events
 
@@ -467,8 +467,8 @@ def _form(step: Step) -> int | None:
 
 
 def _of_lines(step: Step) -> str:
-    """Return " (lines passed: …)" for a step whose bug is an omission, so that no single line is to blame."""
-    return " (" + _("lines passed: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
+    """Return " (lines run: …)" for a step whose bug is an omission, so that no single line is to blame."""
+    return " (" + _("lines run: {lines}", lines=_short(step.line_ranges)) + ")" if step.lines else ""
 
 
 def _assignments(values: dict[str, str]) -> str:

@@ -52,7 +52,7 @@ class BerkeleyJudge(Judge):
 
     def on_request(self, step: Step) -> None:
         if not any(isinstance(action, Report) for action in step.actions):
-            sentence = _("Node {node} was asked for the time, and did not report it in on_request.", node=step.node)
+            sentence = _("Node {node} was asked for the time but did not report it in on_request.", node=step.node)
             violation("no-time", sentence, step)
 
     def on_report(self, step: Step, report: Report) -> None:
@@ -66,7 +66,7 @@ class BerkeleyJudge(Judge):
         if fastest.time - slowest.time <= AGREEMENT_SECONDS:
             self._agreed_readings = dict(self._readings)
         elif self._agreed_readings and fastest.time - slowest.time > DIVERGENCE_SECONDS:
-            sentence = _("The clocks had agreed, but now {problem}.", problem=_difference(slowest, fastest))
+            sentence = _("The clocks were in sync, but now {problem}.", problem=_difference(slowest, fastest))
             agreed_steps = [self._agreed_readings[reading.step.node].step for reading in (slowest, fastest)]
             violation("clocks-diverged", sentence, *agreed_steps, slowest.step, fastest.step)
 
@@ -82,7 +82,7 @@ class BerkeleyJudge(Judge):
         margin = -DIVERGENCE_SECONDS if self.schedule.faults or self.schedule.strikes else DIVERGENCE_SECONDS
         if not min(own_clocks) + margin < slowest.time < max(own_clocks) - margin:
             problem = _(
-                "the nodes agree on the time {time}, which is no average of their own clocks ({clocks})",
+                "the nodes agree on the time {time}, but it is not an average of their clocks ({clocks})",
                 time=f"{slowest.time:.3f}",
                 clocks=", ".join(f"{clock:.3f}" for clock in own_clocks),
             )
@@ -96,7 +96,7 @@ class BerkeleyJudge(Judge):
 
 def _difference(slowest: _Reading, fastest: _Reading) -> str:
     return _(
-        "the clock of node {fast} is {seconds} s ahead of the clock of node {slow}",
+        "node {fast}'s clock is {seconds} s ahead of node {slow}'s",
         fast=fastest.step.node,
         slow=slowest.step.node,
         seconds=f"{fastest.time - slowest.time:.3f}",

@@ -96,7 +96,7 @@ class ChatJudge(Judge):
             for node in sorted(self.up_since):
                 if text not in self._chats.get(node, []):
                     problem = _(
-                        '"{text}" has its ✓, but is missing from the chat of node {node}: {chat}',
+                        '"{text}" was confirmed (✓) but is missing from node {node}\'s chat: {chat}',
                         text=text,
                         node=node,
                         chat=describe(self._chats.get(node, [])),

@@ -60,18 +60,19 @@ class _ElectionJudge(Judge):
         nodes = sorted(self.up_since)
         for node in nodes:
             if node not in self._beliefs:
-                return too_late("no-coordinator", _("node {node} has reported no coordinator", node=node))
+                return too_late("no-coordinator", _("node {node} has not reported a coordinator", node=node))
             belief, first_belief = self._beliefs[node], self._beliefs[nodes[0]]
             if belief.coordinator not in nodes:
                 problem = _(
-                    "node {node} takes node {coordinator} for the coordinator, which is down",
+                    "node {node} thinks the coordinator is node {coordinator}, which is down",
                     node=node,
                     coordinator=belief.coordinator,
                 )
                 return too_late("coordinator-down", problem, belief.step)
             if belief.coordinator != first_belief.coordinator:
                 problem = _(
-                    "node {node} takes node {coordinator} for the coordinator, but node {other} takes node {rival}",
+                    "node {node} thinks the coordinator is node {coordinator}, but node {other} thinks it is node "
+                    "{rival}",
                     node=nodes[0],
                     coordinator=first_belief.coordinator,
                     other=node,
@@ -86,7 +87,7 @@ class _ElectionJudge(Judge):
             return None
         previous, belief = self._last_change
         problem = _(
-            "the coordinator still changes: node {node} took node {previous} for it, and now takes node {coordinator}",
+            "the coordinator keeps changing: node {node} switched from node {previous} to node {coordinator}",
             node=belief.step.node,
             previous=previous.coordinator,
             coordinator=belief.coordinator,
@@ -136,7 +137,7 @@ class BullyJudge(_ElectionJudge):
             # A higher node counts if it has been up for `NOTICE_SECONDS`, or since the run began.
             if node > step.node and up_since <= max(step.time - NOTICE_SECONDS, 0.0):
                 sentence = _(
-                    "Node {node} made itself the coordinator, although node {higher} was up and could have answered.",
+                    "Node {node} declared itself coordinator, although node {higher} was up and could have replied.",
                     node=step.node,
                     higher=node,
                 )

@@ -82,7 +82,7 @@ class FileJudge(Judge):
 
     @classmethod
     def on_unrepeatable_request(cls) -> None:
-        problem = _("One seed gave different requests. Take chance only from the parameter random.")
+        problem = _("The same seed produced different requests. Use only the `random` parameter for random choices.")
         cls.file.reject(problem, cls.file.line_of("requests"))
 
     @classmethod
@@ -144,7 +144,8 @@ class FileJudge(Judge):
     def on_report(self, step: Step, report: Report) -> None:
         if len(self._report_events) >= self._reports_max:
             sentence = _(
-                "The nodes made more than {count} reports in one run. Report only news.", count=self._reports_max
+                "The nodes made more than {count} reports in one run. Report only what has changed.",
+                count=self._reports_max,
             )
             raise FailureError(Failure(TOO_MANY_REPORTS, sentence, (step,), report.line))
         event = ObservedEvent("report", step.time, step.node, plain_copy(report.result), step, report)
@@ -193,7 +194,7 @@ class FileJudge(Judge):
             self._check_global_state()
             return self._failure(name, failed, new_events)
         if result is not None:  # ignoring a `return False` would pass every solution
-            problem = _("{name} must return nothing. To fail a solution, call run.fail.", name=name)
+            problem = _("{name} must not return a value. To fail a solution, call run.fail.", name=name)
             self.file.reject(problem, self.file.line_of(name))
         return None
 
@@ -219,7 +220,8 @@ class FileJudge(Judge):
     def _check_global_state(self) -> None:
         if name := self.global_state.changed_name():
             problem = _(
-                "It changes the variable {name}, so one run would affect the next. Compute that from run.events.",
+                "It changes the variable {name}, so one run would affect the next. Compute the value from run.events "
+                "instead.",
                 name=name,
             )
             self.file.reject(problem, self.file.line_of(name))

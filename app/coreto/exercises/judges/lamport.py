@@ -88,8 +88,8 @@ class LamportJudge(Judge):
         previous = self._last_events.get(node)
         if previous is not None and event.clock <= previous.clock:
             sentence = _(
-                'Node {node} sent "{text}" with clock {clock}, although it had already reported clock {previous}: '
-                "a send needs a higher clock than everything before it.",
+                'Node {node} sent "{text}" at clock {clock}, although it had already reported clock {previous}: a '
+                "send needs a higher timestamp than every earlier event on that node.",
                 node=node,
                 text=text,
                 clock=event.clock,
@@ -101,7 +101,9 @@ class LamportJudge(Judge):
     def _check_receipt(self, event: _Event, text: str) -> None:
         node = event.step.node
         if text not in self._requests or self._requests[text].subject["to"] != node:
-            sentence = _('Node {node} reported that it received "{text}", which was not for it.', node=node, text=text)
+            sentence = _(
+                'Node {node} reported that it received "{text}", which was not addressed to it.', node=node, text=text
+            )
             violation("unknown-text", sentence, event.step)
         send = self._sends.get(text)
         if send is not None and event.clock < send.clock:
@@ -117,7 +119,7 @@ class LamportJudge(Judge):
         previous = self._last_events.get(node)
         if previous is not None and event.clock < previous.clock:
             sentence = _(
-                "The clock of node {node} went back from {previous} to {clock}.",
+                "Node {node}'s clock went back from {previous} to {clock}.",
                 node=node,
                 previous=previous.clock,
                 clock=event.clock,

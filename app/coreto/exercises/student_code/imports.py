@@ -61,8 +61,8 @@ STANDARD_MODULES = (
     "zlib",
 )
 """What a solution may use. The packaged program contains them all (build/coreto.spec)."""
-_USE_CLOCK = N_("The simulation has its own time: read it with self.now(), and wait with self.set_timer().")
-_USE_SEND = N_("The simulation is the network: use self.send().")
+_USE_CLOCK = N_("Time is simulated: read it with self.now(), and wait with self.set_timer().")
+_USE_SEND = N_("The network is simulated: use self.send().")
 REPLACEMENTS = {
     "time": _USE_CLOCK,
     "datetime": _USE_CLOCK,
@@ -130,7 +130,7 @@ def import_function(
 
 
 def _refusal(module: str) -> str:
-    allowed = _("It may use: {modules}.", modules=", ".join(STANDARD_MODULES[1:]))
+    allowed = _("Allowed modules: {modules}.", modules=", ".join(STANDARD_MODULES[1:]))
     advice = _(REPLACEMENTS[module]) if module in REPLACEMENTS else allowed
     return _("A node cannot use {module}. {advice}", module=module, advice=advice)
 

@@ -174,18 +174,18 @@ class NodeDriver:
     def send(self, receiver: object, message: object) -> None:
         if type(receiver) is not int or receiver not in self._schedule.nodes:
             sentence = _(
-                "There is no node {receiver}. The nodes are the numbers 1 to {count}.",
+                "There is no node {receiver}. Nodes are numbered 1 to {count}.",
                 receiver=describe(receiver),
                 count=self._schedule.node_count,
             )
             self.monitor.refuse("receiver", sentence)
         if not isinstance(message, dict):
-            self.monitor.refuse("message", _("A message must be a dict, but this is {value}.", value=describe(message)))
+            self.monitor.refuse("message", _("A message must be a dict, not {value}.", value=describe(message)))
         self._computer.send(Send(self._calling_line(), receiver, self._pack(message)))
 
     def set_timer(self, name: object, seconds: object) -> None:
         if not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
-            sentence = _('A timer needs a name, and seconds that are not negative: self.set_timer("retry", 0.5).')
+            sentence = _('A timer needs a name and a non-negative delay in seconds: self.set_timer("retry", 0.5).')
             self.monitor.refuse("timer", sentence)
         plain_seconds = seconds if type(seconds) is int else float(seconds)
         self._computer.set_timer(SetTimer(self._calling_line(), self._label_of(name), plain_seconds))
@@ -239,9 +239,7 @@ class NodeDriver:
         try:
             label = self._timer_labels.get(name)
         except TypeError:
-            sentence = _(
-                "The name of a timer must be a string, a number or a tuple, but this is {value}.", value=describe(name)
-            )
+            sentence = _("A timer's name must be a string, a number or a tuple, not {value}.", value=describe(name))
             self.monitor.refuse("timer", sentence)
         if label is None:
             label = describe(str.__str__(name) if isinstance(name, str) else name)

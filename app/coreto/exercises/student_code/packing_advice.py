@@ -42,7 +42,7 @@ def _scalar_advice(value: object) -> str | None:
     if value is None or isinstance(value, int | float | str | bytes | bytearray | memoryview):
         return None
     return _(
-        "{value} has the type {kind}. Convert it with {conversion}.",
+        "{value} is of type {kind}. Convert it with {conversion}.",
         value=_text(value),
         kind=type(value).__name__,
         conversion=_conversion(value),

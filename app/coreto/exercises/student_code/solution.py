@@ -120,9 +120,7 @@ class Solution:
         # Python begins the message about wrong arguments with the method's name, as in "Node.send() missing …".
         for action, form in ACTION_FORMS.items():
             if isinstance(error, TypeError) and str(error).startswith(f"Node.{action}() "):
-                sentence = _(
-                    "These arguments do not fit {action}. Write the call as `{form}`.", action=action, form=form
-                )
+                sentence = _("Invalid arguments for {action}. Write the call as `{form}`.", action=action, form=form)
                 return Failure("exception", sentence, line=line)
         text = excerpt(traceback.format_exception_only(error)[-1].strip(), ERROR_CHARACTERS_MAX)
         sentence = _("Your code raised {error}", error=text)
@@ -195,7 +193,7 @@ class Solution:
         except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
             reason = error.msg if isinstance(error, SyntaxError) else error
             version = "{}.{}".format(*sys.version_info)  # the student's Python may be newer than the packaged one
-            sentence = _("Python {version} cannot read this: {reason}", version=version, reason=reason)
+            sentence = _("Python {version} cannot parse this: {reason}", version=version, reason=reason)
             number = getattr(error, "lineno", None)
             if number is None and file_name != self._sources.main_file:
                 number = 1  # so that the failure names the helper
@@ -257,7 +255,7 @@ class Solution:
         bases = {base for value in node_classes for base in value.__mro__[1:]}
         leaves = [value for value in node_classes if value not in bases]
         if not leaves:
-            _fail("class", _("The file has no subclass of Node. `coreto learn lamport` writes a file to start from."))
+            _fail("class", _("The file has no subclass of Node. `coreto learn lamport` creates a starter file."))
         if len(leaves) > 1:
             names = ", ".join(leaf.__name__ for leaf in leaves)
             sentence = _("The file has several subclasses of Node ({names}). Keep one.", names=names)
@@ -275,7 +273,7 @@ class Solution:
             handler, model = getattr(self.node_class, name), getattr(Node, name)
             if handler is model:  # not overridden, but the name may be misspelt
                 for misspelt in difflib.get_close_matches(name, own_names, n=1, cutoff=0.85):
-                    sentence = _("Nothing calls {wrong}. Did you mean {right}?", wrong=misspelt, right=name)
+                    sentence = _("{wrong} is never called. Did you mean {right}?", wrong=misspelt, right=name)
                     _fail("handler", sentence, self.line_of(misspelt))
             parameters = list(inspect.signature(model).parameters)
             if not _is_plain_function(handler, parameters):
@@ -285,7 +283,7 @@ class Solution:
         for name in own_names:
             if name.startswith("on_") and is_never_called(program, name):
                 sentence = _(
-                    "Nothing calls {name}. Coreto calls only these handlers: {handlers}.",
+                    "{name} is never called. Coreto calls only these handlers: {handlers}.",
                     name=name,
                     handlers=", ".join(HANDLERS),
                 )
@@ -296,7 +294,9 @@ class Solution:
         return any(owner and owner.is_library for owner in owners)
 
     def _refuse_io(self, *_arguments: object, **_options: object) -> NoReturn:
-        self.monitor.refuse("input-output", _("A node has no files and no keyboard. Use self.store() and self.load()."))
+        self.monitor.refuse(
+            "input-output", _("A node cannot use files or the keyboard. Use self.store() and self.load().")
+        )
 
 
 def _line_of_definition(tree: ast.Module, name: str) -> int | None:

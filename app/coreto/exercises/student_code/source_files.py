@@ -50,7 +50,7 @@ def _read_code(path: Path) -> str:
         return read_file(path, FILE_BYTES_MAX, fallback_encoding="cp1252")
     source = _code_of(read_file(path, NOTEBOOK_BYTES_MAX, fallback_encoding="cp1252"))
     if len(source) > FILE_BYTES_MAX:
-        raise UnreadableError(_("the file has more than {limit} bytes", limit=FILE_BYTES_MAX))
+        raise UnreadableError(_("the file is larger than {limit} bytes", limit=FILE_BYTES_MAX))
     return source
 
 

@@ -81,7 +81,7 @@ class Clients:
         for client in self._clients:
             if client.pending and (step := client.pending_step):
                 request = excerpt(describe(step.subject))
-                problem = _("the request {request} to node {node} has no answer", request=request, node=step.node)
+                problem = _("the request {request} to node {node} is still unanswered", request=request, node=step.node)
                 return Failure("no-answer", problem, (step,), is_late=True, reports=(None,))
         return None
 
@@ -153,7 +153,10 @@ class Clients:
                 case _:
                     request, timeout = parse_request(item, nodes), None
         except ValueError:
-            self._reject(client, bad_request_sentence(item) + " " + _("A timeout in that range may follow."))
+            self._reject(
+                client,
+                bad_request_sentence(item) + " " + _("An optional fourth value, in the same range, is the timeout."),
+            )
         if "id" in request.content or timeout is not None:
             self._check_answerable(client, request)
         return request, timeout
@@ -161,15 +164,17 @@ class Clients:
     def _check_answerable(self, client: _Client, request: Request) -> None:
         id_types = [form["id"] for form in self._judge.report_forms if "id" in form]
         if "id" not in request.content or not any(has_type(request.content["id"], kind) for kind in id_types):
-            problem = _('No report can answer this request. It and REPORTS need an "id" of the same type.')
+            problem = _(
+                'No report can answer this request. Both the request and REPORTS need an "id" of the same type.'
+            )
             self._reject(client, problem)
 
     def _check_limits(self, client: _Client) -> None:
         request_count = sum(other.request_count for other in self._clients)
         if request_count > CLIENT_REQUESTS_MAX or client.paused_seconds > PAUSE_SECONDS_MAX:
             problem = _(
-                "Clients may make {count} requests in a run, and each may pause for {seconds} s in total. Limit this "
-                "loop, even for a solution that never answers correctly.",
+                "Clients may make up to {count} requests per run, and each client may pause for {seconds} s in total. "
+                "Make sure this loop ends even if a solution never answers correctly.",
                 count=CLIENT_REQUESTS_MAX,
                 seconds=PAUSE_SECONDS_MAX,
             )

@@ -83,7 +83,7 @@ class ExerciseFile(NamedTuple):
     def mistake(self, problem: str, line: int | None) -> Failure:
         location = locate(line or 1, self.path, self.source)
         sentence = _(
-            "{place}: the exercise has a mistake, which counts against no solution. {problem}",
+            "{place}: the exercise has a mistake; no solution is penalized for it. {problem}",
             place=f"{location.path}:{location.number}",
             problem=problem,
         )
@@ -97,7 +97,7 @@ class ExerciseFile(NamedTuple):
         raise FailureError(self.mistake(problem, line)) from None
 
     def reject_form(self, name: str, advice: str = "") -> NoReturn:
-        problem = _("Write {name} as in `{form}`.", name=name, form=FORMS[name])
+        problem = _("Write {name} like this: `{form}`.", name=name, form=FORMS[name])
         self.reject(f"{problem} {advice}".strip(), self.line_of(name))
 
     def call(self, function: Callable[..., object], *arguments: object, report: Report | None = None) -> object:

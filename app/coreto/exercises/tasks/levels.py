@@ -19,7 +19,7 @@ LEVEL_KEYS = ("faults", "nodes", "never_crash", "max_permanent_crashes")
 
 def parse_levels(file: ExerciseFile, levels: object) -> tuple[Level, ...]:
     if not isinstance(levels, dict) or not 1 <= len(levels) <= LEVELS_MAX:
-        file.reject_form("LEVELS", _("An exercise has 1 to {count} levels.", count=LEVELS_MAX))
+        file.reject_form("LEVELS", _("An exercise must have 1 to {count} levels.", count=LEVELS_MAX))
     return tuple(_LevelParser(file, title, value).parse() for title, value in levels.items())
 
 
@@ -35,7 +35,7 @@ class _LevelParser:
         for key in self._options:
             if key not in LEVEL_KEYS:
                 name, names = excerpt(describe(key)), ", ".join(LEVEL_KEYS)
-                self._reject(key, _("A level has no key {name}. The keys are: {names}.", name=name, names=names))
+                self._reject(key, _("Unknown level key {name}. The keys are: {names}.", name=name, names=names))
         faults, cluster = self._faults(), self._cluster()
         self._check_crashes_can_happen(faults, cluster)
         return level_with(excerpt(self._title), faults, cluster)
@@ -47,7 +47,7 @@ class _LevelParser:
         for fault in faults:
             if fault not in FAULT_NAMES:
                 name, names = excerpt(describe(fault)), ", ".join(FAULT_NAMES)
-                self._reject(fault, _("There is no fault {name}. The faults are: {names}.", name=name, names=names))
+                self._reject(fault, _("Unknown fault {name}. The faults are: {names}.", name=name, names=names))
         return set(faults)
 
     def _cluster(self) -> Cluster:
@@ -81,7 +81,10 @@ class _LevelParser:
         if crashes and not cluster.crashable(largest):
             self._reject("never_crash", _('This level has crashes, but "never_crash" lists every node.'))
         if "permanent-crashes" in faults and not cluster.permanent_crash_limit(largest):
-            problem = _('Too few nodes can crash for a minority of them to stay down. Set "max_permanent_crashes".')
+            problem = _(
+                "By default only a minority of the nodes that can crash may stay down, which here means none. Set "
+                '"max_permanent_crashes".'
+            )
             self._reject("permanent-crashes", problem)
 
     def _reject(self, string: object, problem: str) -> NoReturn:

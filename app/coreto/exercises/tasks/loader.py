@@ -40,7 +40,7 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
     module, *library = _execute(origin)
     for name, form in FORMS.items():
         if not hasattr(module, name):
-            origin.reject(_("It lacks `{form}`.", form=form), line=None)
+            origin.reject(_("It is missing `{form}`.", form=form), line=None)
     _check_functions(origin, module)
     text = _text(origin, module)
     levels = parse_levels(origin, module.LEVELS)
@@ -92,7 +92,7 @@ def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:
     except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
         reason = error.msg if isinstance(error, SyntaxError) else error
         version = "{}.{}".format(*sys.version_info)
-        problem = _("Python {version} cannot read this: {reason}", version=version, reason=reason)
+        problem = _("Python {version} cannot parse this: {reason}", version=version, reason=reason)
         file.reject(problem, file.sources.line(file_name, getattr(error, "lineno", None) or 1))
     _check_imports(file, file_name, tree)
     return code
@@ -128,7 +128,7 @@ def _check_functions(file: ExerciseFile, module: ModuleType) -> None:
 def _text(file: ExerciseFile, module: ModuleType) -> str:
     text = inspect.cleandoc(str(module.__doc__ or "")).strip()
     if not text:
-        file.reject(_("It must begin with the text of the task, in triple quotes."), line=None)
+        file.reject(_("It must begin with the task description, in triple quotes."), line=None)
     return text
 
 
@@ -136,7 +136,9 @@ def _name(file: ExerciseFile, name: object) -> str:
     if not isinstance(name, str) or not _NAME.fullmatch(name):
         file.reject_form("NAME", _("Use up to 40 letters, digits and hyphens."))
     if name in EXERCISES:
-        file.reject(_("Coreto has an exercise {name} already. Choose another name.", name=name), file.line_of("NAME"))
+        file.reject(
+            _("Coreto already has an exercise named {name}. Choose another name.", name=name), file.line_of("NAME")
+        )
     return name
 
 

@@ -62,5 +62,5 @@ class ObservedRun:
         """End the check: the solution is wrong, as these events show."""
         has_only_events = all(isinstance(event, Evidence) for event in events)
         if not isinstance(sentence, str) or not sentence.strip() or not has_only_events:
-            raise TypeError(_('run.fail takes a sentence, and then events: run.fail("…", report, *others)'))
+            raise TypeError(_('run.fail takes a message followed by events: run.fail("…", report, *others)'))
         raise CheckFailed(sentence, events, sys._getframe(1).f_lineno)

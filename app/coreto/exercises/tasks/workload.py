@@ -91,8 +91,8 @@ def parse_request(item: object, nodes: range) -> Request:
 
 def bad_request_sentence(item: object) -> str:
     return _(
-        "A request is (seconds, node, dict): 0 to {seconds} s, one of the nodes, and a dict that a node could "
-        "send. This one is {value}.",
+        "A request must be (seconds, node, dict): a time from 0 to {seconds} s, a node number, and a dict that a node "
+        "could send. Got {value}.",
         seconds=REQUEST_SECONDS_MAX,
         value=excerpt(describe(item)),
     )

@@ -140,11 +140,13 @@ def _test_levels(hand_in: HandIn, verdict: FileVerdict, assignment: Assignment, 
     exercise = pool.exercise
     verdict.exercise = exercise.name
     if assignment.exercise not in (None, exercise.name):
-        sentence = _("This file is for {name}, but {due} was due.", name=exercise.name, due=assignment.exercise)
+        sentence = _(
+            "This file is for {name}, but the assignment is {due}.", name=exercise.name, due=assignment.exercise
+        )
         raise FailureError(Failure("exercise", sentence))
     levels = [level for level in range(1, len(exercise.levels) + 1) if assignment.level in (None, level)]
     if not levels:
-        sentence = _("The exercise {name} has the levels 1 to {count}.", name=exercise.name, count=len(exercise.levels))
+        sentence = _("Exercise {name} has levels 1 to {count}.", name=exercise.name, count=len(exercise.levels))
         raise FailureError(Failure(NOT_JUDGED, sentence))
     verdict.level_count = len(levels)
     for level in levels:

@@ -81,7 +81,7 @@ class Limits(NamedTuple):
 
     def memory_failure(self, line: int | None) -> Failure:
         sentence = _(
-            "Your code needs more than {size} MiB of memory here. Does a list or a text grow without end?",
+            "Your code needs more than {size} MiB of memory here. Does a list or string keep growing?",
             size=self.memory_mib,
         )
         return Failure("memory", sentence, line=line)
@@ -96,13 +96,13 @@ class Limits(NamedTuple):
 
     def total_failure(self) -> Failure:
         sentence = _(
-            "No verdict after {seconds} s of processor time. Test this file alone.", seconds=f"{self.total_seconds:g}"
+            "No verdict after {seconds} s of CPU time. Test this file on its own.", seconds=f"{self.total_seconds:g}"
         )
         return Failure(TOO_SLOW, sentence)
 
     def work_failure(self) -> Failure:
         sentence = _(
-            "No verdict after {count} calls of the handlers. Is a timer very short? Test this file alone.",
+            "No verdict after {count} handler calls. Is a timer too short? Test this file on its own.",
             count=int(self.total_steps),
         )
         return Failure(TOO_SLOW, sentence)

@@ -131,7 +131,7 @@ def _load_solution(setup: Setup, watchdog: Watchdog) -> Solution:
     except FailureError as error:
         sentence = other_language_sentence([setup.path])
         if error.failure.rule == "class" and ExerciseFile(setup.path, setup.source).seems_exercise:
-            sentence = _("This is an exercise, not a solution. `coreto learn FILE` writes its starter.")
+            sentence = _("This is an exercise, not a solution. `coreto learn FILE` creates its starter file.")
         if sentence is None:
             raise
         raise FailureError(Failure(error.failure.rule, sentence)) from None

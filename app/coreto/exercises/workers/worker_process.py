@@ -109,7 +109,7 @@ class WorkerProcess:
         else:
             has_timed_out = status == -signal.SIGPROF
         limits, file = self._setup.limits, self._setup.exercise_file
-        sentence = _("Python ended with status {status} while it ran your code.", status=status)
+        sentence = _("Python exited with status {status} while running your code.", status=status)
         if file is not None and (line := _line_in_stack(SourceMap(file.path), output)):
             return Stopped(
                 file.time_mistake(limits.handler_seconds, line) if has_timed_out else file.mistake(sentence, line)
