@@ -133,7 +133,7 @@ def requests(nodes, random):
     ("edits", "place", "words"),
     [
         ({CHECK_END: "def check_end(run)\n"}, "def check_end", "cannot parse"),
-        ({CHECK_END: "def check_ends(run):\n"}, '"""', "lacks `def check_end(run)`"),
+        ({CHECK_END: "def check_ends(run):\n"}, '"""', "is missing `def check_end(run)`"),
         ({CHECK_END: "def check_end():\n"}, "def check_end", "like this: `def check_end(run)`"),
         ({'"""Write': 'TEXT = """Write'}, "TEXT", "task description"),
         ({'"two-phase-commit"': '"../x"'}, "NAME", "letters"),

@@ -47,7 +47,8 @@ def helper(body, top=""):
 
 
 def test_second_part_imports_the_first_a_package_and_the_library(capsys):
-    judge({"links.py": "1 / 0", **helper("print('started')")}, seeds=0, level=1)
+    with pytest.warns(UserWarning, match="changes in links.py are ignored"):
+        judge({"links.py": "1 / 0", **helper("print('started')")}, seeds=0, level=1)
     assert "[0.000 s, node 2] started" in capsys.readouterr().out
 
 
@@ -70,6 +71,24 @@ def test_failure_in_a_helper_names_its_file_and_line(top, body, line, words):
     text = explanation_of(helper(body, top))
     assert f"util/ids.py:{line}: " in text
     assert words in text
+
+
+def test_library_copy_with_other_comments_gets_no_warning(recwarn):
+    judge({"links.py": "# mine\n" + TEACHER["links.py"]}, seeds=0)
+    assert not recwarn
+
+
+def test_exercise_name_inherited_from_the_first_part_is_not_blamed():
+    judge({"second.py": STUDENT["second.py"].replace('exercise = "second"', "")}, seeds=0)
+    write_files({"links.py": "from coreto import Node as Stubborn"})
+    with pytest.raises(AssertionError, match=r"^second.py:3: class Second"):
+        assert_passes("second.py")
+
+
+def test_lines_of_several_files_each_name_their_file():
+    override = "    def on_timer(self, text):\n        super().on_timer(text)\n"
+    text = explanation_of({"second.py": SLOW_RETRY["second.py"] + override})
+    assert "lines run: first.py:5; second.py:9; links.py:6-7" in text
 
 
 def test_unseeded_randomness_in_a_helper_names_its_line():
@@ -103,7 +122,7 @@ def test_broken_library_is_a_mistake_of_the_task(line):
 def test_explanation_names_the_long_timer_and_the_lines_of_each_file():
     text = explanation_of(SLOW_RETRY)
     assert 'timer "oi", which was set to 150 s. Is the delay on line links.py:7' in text
-    assert "lines run: first.py:5, links.py:6-7" in text
+    assert "lines run: first.py:5; links.py:6-7" in text
     level, seed = map(int, re.search(r"level=(\d+), seeds=(\d+)", text).groups())
     assert explanation_of({}, level=level, seeds=seed) == text
 

@@ -6,13 +6,11 @@ When a teacher judges a class, the table says if a student has handed in one of 
 
 from __future__ import annotations
 
-import ast
-import hashlib
-import warnings
 from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 
 from coreto.exercises.catalogue import EXERCISES
+from coreto.exercises.student_code.source_clues import fingerprint as fingerprint  # noqa: PLC0414 -- a released name
 
 FORMER_SOLUTIONS = ("944f6f4c8b935c7f",)
 """Fingerprints of worked solutions found only in older manuals: the replicated chat up to release 0.7."""
@@ -37,16 +35,3 @@ class OurFiles:
 
     def recognize(self, source: str) -> OurFile | None:
         return self._kinds.get(fingerprint(source))
-
-
-def fingerprint(source: str) -> str | None:
-    """Return a digest of the code, or None if Python cannot parse it."""
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            tree = ast.parse(source)
-        for node in ast.walk(tree):
-            if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) and ast.get_docstring(node) is not None:
-                del node.body[0]
-        return hashlib.sha256(ast.unparse(tree).encode(errors="replace")).hexdigest()[:16]
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
-        return None

@@ -40,9 +40,11 @@ SeedResult = tuple[int, FailedRun | None]
 def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -> Exercise:
     """Return the exercise from the teacher's file, or else the one named by the solution's class."""
     name = getattr(solution.node_class, "exercise", None)
+    # Part 2 of a lab inherits the name of part 1 from another file, which says nothing about part 2.
+    is_inherited = name is not None and not solution.main_file_defines("exercise")
     if exercise_file is not None:
         exercise = load_exercise(exercise_file)
-        if isinstance(name, str) and name != exercise.name:
+        if isinstance(name, str) and name != exercise.name and not is_inherited:
             sentence = _("This file is for {name}, but the assignment is {due}.", name=excerpt(name), due=exercise.name)
             raise FailureError(Failure("exercise", sentence, line=solution.line_of("exercise")))
         return exercise
@@ -54,7 +56,8 @@ def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -
     )
     if isinstance(name, str):
         sentence = unknown_exercise_sentence(name)
-    line = solution.line_of("exercise") or solution.line_of(solution.node_class.__name__)
+    own_line = None if is_inherited else solution.line_of("exercise")
+    line = own_line or solution.line_of(solution.node_class.__name__)
     raise FailureError(Failure("exercise", sentence, line=line))
 
 

@@ -6,7 +6,7 @@ A line of the main file is a plain number. A helper's line is a `HelperLine`, wh
 from __future__ import annotations
 
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import groupby
 from pathlib import Path
 from types import FrameType
@@ -44,6 +44,8 @@ class HelperLine(int):
     label: str
     number: int
     code: str
+    main_label: str
+    """The main file's name. After `util.py:3`, a bare number would read as another line of util.py."""
 
     def __str__(self) -> str:
         return f"{self.label}:{self.number}"
@@ -69,13 +71,22 @@ def code_at(line: int, main_source: str) -> str:
     return "".join(main_source.split("\n")[line - 1 : line]).strip()
 
 
-def format_lines(lines: Iterable[int]) -> str:
-    """Return text such as `12-14, util.py:3-5,9, 31`."""
-    parts = []
-    for label, group in groupby(lines, lambda line: line.label if isinstance(line, HelperLine) else ""):
-        ranges = _ranges(line % _LINES_PER_FILE for line in group)
-        parts += [f"{label}:{','.join(ranges)}"] if label else ranges
-    return ", ".join(parts)
+def format_lines(lines: Collection[int]) -> str:
+    """Return `12-14, 31` for the main file alone, and otherwise name every file: `util.py:3-5,9; main.py:31`."""
+    main_label = next((line.main_label for line in lines if isinstance(line, HelperLine)), None)
+    if main_label is None:
+        return ", ".join(_ranges(lines))
+    numbers: dict[str, list[int]] = {}
+    for line in lines:
+        label = line.label if isinstance(line, HelperLine) else main_label
+        numbers.setdefault(label, []).append(line % _LINES_PER_FILE)
+    return "; ".join(f"{label}:{','.join(_ranges(group))}" for label, group in numbers.items())
+
+
+def format_call(caller: int, line: int) -> str:
+    if isinstance(caller, HelperLine) and not isinstance(line, HelperLine):
+        return f"{caller}→{caller.main_label}:{line}"
+    return f"{caller}→{line}"
 
 
 def _ranges(numbers: Iterable[int]) -> list[str]:
@@ -127,4 +138,5 @@ class SourceMap:
         line = HelperLine(file_number * _LINES_PER_FILE + number)
         line.path, line.number, line.code = helper.path, number, code_at(number, helper.source)
         line.label = name.replace(".", "/") + ("/__init__.py" if helper.is_package else ".py")
+        line.main_label = self.path.name
         return line

@@ -21,7 +21,7 @@ from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.search import Search
 from coreto.exercises.source_map import NO_HELPERS, SourceMap
 from coreto.exercises.student_code.debugging import has_debugger
-from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.helper_files import find_helpers, library_warnings
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.process_state import process_restored
 from coreto.exercises.student_code.solution import MODULE_NAME as SOLUTION_MODULE
@@ -55,6 +55,8 @@ def assert_passes(
     __tracebackhide__ = True  # pytest then points at the caller's line
     with speaking(choose_language(os.environ.get("CORETO_LANG") or language(), {})):
         test = _Test(_path_of(solution), exercise)
+        for warning in test.library_warnings:
+            warnings.warn(warning, stacklevel=2)
         explanation = test.run(level, _seed_list(seeds))
         if test.depends_on_hash_seed:
             advice = _(
@@ -87,7 +89,9 @@ class _Test:
         self._source = _read(path)
         self._due_name = exercise if exercise in EXERCISES else None
         self._task = None if exercise is None or self._due_name else _read_task(_path_of(exercise))
-        self._helpers = find_helpers(path, self._source, self._task.library if self._task else NO_HELPERS)
+        library = self._task.library if self._task else NO_HELPERS
+        self._helpers = find_helpers(path, self._source, library)
+        self.library_warnings = library_warnings(path, library)
         # Without a debugger, keep the real file names, so that a coverage tool sees every seed.
         self._monitor = _CallerMonitor(path, SourceMap(path, self._helpers, hides_from_debugger=has_debugger()))
 

@@ -9,13 +9,19 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from coreto.cli.statuses import USAGE, CommandError
+from coreto.cli.teaching.class_files import ClassFile
+from coreto.cli.teaching.class_projects import ProjectRules, is_backup_of
+from coreto.cli.teaching.class_roster import NO_NODE, Entry
 from coreto.exercises.catalogue import EXERCISES, name_in
+from coreto.exercises.our_files import OurFiles
+from coreto.exercises.student_code.source_clues import declared_exercise, fingerprint
 from coreto.exercises.student_code.source_files import NOTEBOOK_ENDING, PYTHON_ENDINGS
 from coreto.exercises.trace import Failure
 from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
 from coreto.texts import _
 from coreto.texts.user_text import reason_of, with_home
 from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
+from coreto.tools.compose.folders import name_list
 
 
 class ResultFiles:
@@ -68,7 +74,8 @@ class ResultFiles:
                 cause = failure.sentence if failure else _("Not judged, because the command was interrupted.")
                 yield Case(str(number), title, "no verdict", cause, cause)
             elif verdict.failed_level in (None, number):
-                yield Case(str(number), title, "wrong", failure.sentence, verdict.explanation or failure.sentence)
+                paragraphs = filter(None, (verdict.remark, verdict.explanation or failure.sentence))
+                yield Case(str(number), title, "wrong", failure.sentence, "\n\n".join(paragraphs))
             else:
                 cause = _("Not tested, because level {number} failed.", number=verdict.failed_level)
                 yield Case(str(number), title, "not reached", cause, cause)
@@ -79,6 +86,42 @@ class ResultFiles:
             numbers = [number for number in exercise.level_numbers() if self._level in (None, number)]
             titles = {number: exercise.level_title(number) for number in numbers}
         return titles or {1: _("exercise")}
+
+
+def only_submission(entries: list[Entry], rules: ProjectRules, our_files: OurFiles) -> Entry:
+    """Choose the file for Gradescope. A student's folder may also hold other exercises, starters and backups."""
+    found = [entry for entry in entries if entry.rule != NO_NODE]
+    files = [entry.file for entry in found if entry.file]
+    due_names = (None, rules.due.name) if rules.due else EXERCISES
+    files = [file for file in files if declared_exercise(file.source) in due_names] or files
+    files = [file for file in files if not our_files.recognize(file.source)] or files
+    files.sort(key=lambda file: (not rules.has_main_name(file), len(str(file.name))))
+    files[1:] = [file for file in files[1:] if not _is_spare(file, files[0], rules)]
+    solutions = [entry for entry in found if entry.file in files] or found[:1]
+    if len(solutions) > 1:
+        names = name_list([entry.name for entry in solutions])
+        sentence = _(
+            "--gradescope takes one solution, but found {files}. For a class, use --junit or --csv.", files=names
+        )
+        raise CommandError(sentence, USAGE)
+    (chosen,) = solutions
+    if others := [entry.name for entry in found if entry is not chosen]:
+        remark = _("Graded {file} and ignored {others}.", file=chosen.name, others=name_list(others))
+        return chosen._replace(remark=f"{remark} {chosen.remark}".strip())
+    return chosen
+
+
+def _is_spare(file: ClassFile, main: ClassFile, rules: ProjectRules) -> bool:
+    """Whether a file is a copy or backup of the main one, or lies in or below a properly named one's folder."""
+    if _code_of(file) == _code_of(main) or is_backup_of(file, main):
+        return True
+    is_same_exercise = declared_exercise(file.source) in (None, declared_exercise(main.source)) or bool(rules.due)
+    return is_same_exercise and rules.has_main_name(main) and file.name.is_relative_to(main.name.parent)
+
+
+def _code_of(file: ClassFile) -> list[str]:
+    sources = [file.source, *(helper.source for helper in file.helpers.values())]
+    return [fingerprint(source) or source for source in sources]
 
 
 def _output_path(flag: str, value: str | None) -> Path | None:

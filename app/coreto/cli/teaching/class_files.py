@@ -12,6 +12,7 @@ import os
 import tempfile
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -32,7 +33,7 @@ from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, unpack
 from coreto.tools.check.classes.hand_ins import NESTING_MAX
-from coreto.tools.compose.folders import RESULTS_MARKER, files_in, is_litter, natural_sort_key
+from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, is_litter, natural_sort_key
 
 
 class Content(Enum):
@@ -58,7 +59,8 @@ class ClassFile(NamedTuple):
     source: str = ""
     problem: str = ""
     helpers: Helpers = NO_HELPERS
-    """Filled in by `class_projects`."""
+    warning: str = ""
+    """Both are filled in by `class_projects`."""
 
     def for_judging(self) -> HandIn:
         return HandIn(str(self.name), self.source, self.problem, self.helpers)
@@ -132,8 +134,14 @@ def _read_folder(folder: Path, name: Path, nesting: int) -> list[ClassFile]:
         for path in filter(_is_own_folder, folder.glob(pattern)):
             path_name = name / path.relative_to(folder)
             if path_name not in used_folders and (path.parent == folder or path_name.parent in used_folders):
-                files.append(ClassFile(path_name, Content.EMPTY_FOLDER))
-    return files or [ClassFile(name, Content.EMPTY_FOLDER)]
+                files.append(_unused_folder(path, path_name))
+    return files or [_unused_folder(folder, name)]
+
+
+def _unused_folder(folder: Path, name: Path) -> ClassFile:
+    has_files = any(files for _path, _folders, files in islice(os.walk(folder), FOLDERS_MAX))
+    problem = _("No file here was read. Coreto skips hidden files and folders such as venv, vendor and target.")
+    return ClassFile(name, Content.EMPTY_FOLDER, problem=problem if has_files else "")
 
 
 def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:

@@ -13,10 +13,11 @@ from typing import NamedTuple
 from coreto.cli.teaching.class_files import ClassFile, Content
 from coreto.exercises.catalogue import EXERCISES, Exercise
 from coreto.exercises.source_map import NO_HELPERS, Helper, Helpers
-from coreto.exercises.student_code.helper_files import Reader, find_helpers
+from coreto.exercises.student_code.helper_files import Reader, find_helpers, library_warnings
 from coreto.exercises.student_code.source_clues import declared_exercise, inherits_node
 from coreto.texts import _
 
+_BACKUP_SUFFIX = re.compile(r"[-_. ]+(old|bak|backup|orig|copy|c[oó]pia|antig[oa]|velh[oa])[-_ ()\d]*$", re.IGNORECASE)
 _TEST_NAME = re.compile(r"^test|_test$", re.IGNORECASE)
 _TEST_CODE = re.compile(r"\b(def test|pytest\b|unittest\b|assert_passes\b)")
 _TEST_TOOL = re.compile(r"^(from|import) (pytest|unittest)\b|\bassert_passes\b", re.MULTILINE)
@@ -25,6 +26,10 @@ _TEST_TOOL = re.compile(r"^(from|import) (pytest|unittest)\b|\bassert_passes\b",
 def is_test(file: ClassFile) -> bool:
     has_test_name = _TEST_NAME.search(file.name.stem) or file.name.parent.name in ("tests", "testes")
     return file.name.name == "conftest.py" or bool(has_test_name and _TEST_CODE.search(file.source))
+
+
+def is_backup_of(file: ClassFile, original: ClassFile) -> bool:
+    return file.name.parent == original.name.parent and _original_stem(file) == _stem(original)
 
 
 def reader_of(own_files: Collection[ClassFile], class_names: Collection[Path] = ()) -> Reader:
@@ -64,18 +69,40 @@ class ProjectRules(NamedTuple):
         candidates = [file for file in linked if file.content in (Content.NODE, Content.UNREADABLE)]
         programs = [file for file in candidates if not is_test(file)] or list(filter(_stands_alone, candidates))
         solutions = [file for file in programs if not any(self.is_helper_of(file, other) for other in programs)]
-        return solutions or programs
+        return self._without_other_parts(solutions or programs)
+
+    def is_named_after_exercise(self, file: ClassFile) -> bool:
+        """Whether a file has a name such as `lamport.py` or `lamport_old.py`, and not a student's."""
+        return _original_stem(file) in self.starter_stems or _is_named_after(file, declared_exercise(file.source))
+
+    def has_main_name(self, file: ClassFile) -> bool:
+        return self.is_named_after_exercise(file) and not _BACKUP_SUFFIX.search(_stem(file))
 
     def is_one_project(self, files: list[ClassFile]) -> bool:
-        """Whether these files are one student's work. In a class, several files solve the same exercise."""
-        programs = [file for file in files if not self.is_library_copy(file) and not is_test(file)]
-        exercises = [declared_exercise(file.source) for file in programs if file.content is Content.NODE]
-        if len(set(exercises)) < len(exercises):
+        """Whether these files are one student's work, and so may import each other.
+
+        Only the names can tell: `bia.py` importing `ana.py` has the same structure as part 2 importing part 1.
+        """
+        nodes = self.nodes(files)
+        named = list(filter(self.is_named_after_exercise, nodes))
+        if len({file.name.parent for file in named}) > 1:
             return False
+        return len(nodes) == 1 or (bool(named) and all(_belongs_to(file, named) for file in nodes))
+
+    def unused(self, files: list[ClassFile]) -> list[ClassFile]:
+        """Return the files that are not a solution to any exercise, a helper, a test or a copy of the library."""
+        nodes = self.nodes(files)
+        used = {path for file in nodes for path in (file.name, *helper_paths(file))}
+        return [file for file in self._programs(files) if file.name not in used]
+
+    def _programs(self, files: list[ClassFile]) -> list[ClassFile]:
+        return [file for file in files if not self.is_library_copy(file) and not is_test(file)]
+
+    def nodes(self, files: list[ClassFile]) -> list[ClassFile]:
+        """Return the files with a subclass of `Node`, as if all the files could import each other."""
         read = reader_of(files)
-        linked = (self._with_helpers(file, read) for file in programs)
-        nodes = [file for file in linked if file.content is Content.NODE]
-        return any(all(self._is_part_of(other, main) for other in nodes if other is not main) for main in nodes)
+        linked = (self._with_helpers(file, read) for file in self._programs(files))
+        return [file for file in linked if file.content is Content.NODE]
 
     def is_library_copy(self, file: ClassFile) -> bool:
         for name, helper in self.library.items():
@@ -88,14 +115,21 @@ class ProjectRules(NamedTuple):
         helpers = find_helpers(file.name, file.source, self.library, read)
         if file.content is not Content.NODE and inherits_node(file.source, [h.source for h in helpers.values()]):
             file = file._replace(content=Content.NODE)
-        return file._replace(helpers=helpers)
+        return file._replace(helpers=helpers, warning=" ".join(library_warnings(file.name, self.library, read)))
 
-    def _is_part_of(self, file: ClassFile, main: ClassFile) -> bool:
-        exercise = declared_exercise(file.source)
-        if exercise is None:
-            return file.name in helper_paths(main)
-        main_exercise = self.due.name if self.due else declared_exercise(main.source)
-        return main_exercise not in (None, exercise)
+    def _without_other_parts(self, solutions: list[ClassFile]) -> list[ClassFile]:
+        """Drop the student's solutions to the parts of a lab that are not due, unless there is nothing else."""
+        if self.due is None:
+            return solutions
+        due_name = self.due.name
+        due_paths = {file.name for file in solutions if declared_exercise(file.source) == due_name}
+
+        def is_other_part(file: ClassFile) -> bool:
+            # An unrelated `bia.py` keeps its row, because this folder may be a whole section of the class.
+            is_named_part = _is_named_after(file, declared_exercise(file.source))
+            return file.name not in due_paths and (is_named_part or bool(due_paths & helper_paths(file)))
+
+        return [file for file in solutions if not is_other_part(file)] or solutions
 
     def is_helper_of(self, file: ClassFile, importer: ClassFile) -> bool:
         """An imported file still gets a row if it is a solution in its own right, such as part 1 when that is due."""
@@ -106,7 +140,31 @@ class ProjectRules(NamedTuple):
             return True
         is_circular = importer.name in helper_paths(file)
         is_base = declared_exercise(importer.source) in (None, exercise)
-        return is_base and not is_circular and file.name.stem not in self.starter_stems
+        return is_base and not is_circular and not self.is_named_after_exercise(file)
+
+
+def _stem(file: ClassFile) -> str:
+    return Path(file.name.name.removesuffix(".txt")).stem
+
+
+def _original_stem(file: ClassFile) -> str:
+    return _BACKUP_SUFFIX.sub("", _stem(file))
+
+
+def _is_named_after(file: ClassFile, exercise: str | None) -> bool:
+    return exercise is not None and _original_stem(file).removesuffix("_node") == exercise.replace("-", "_")
+
+
+def _belongs_to(file: ClassFile, named: list[ClassFile]) -> bool:
+    """Whether a file is one of the `named` solutions, or a part that they import. A rival solution is not."""
+    exercise = declared_exercise(file.source)
+    if file in named:
+        return True
+    if exercise and any(
+        declared_exercise(other.source) == exercise or _is_named_after(other, exercise) for other in named
+    ):
+        return False
+    return any(file.name in helper_paths(other) for other in named)
 
 
 def _stands_alone(test: ClassFile) -> bool:

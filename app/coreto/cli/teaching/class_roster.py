@@ -61,13 +61,15 @@ def roster(
         nodes = [file for file in files if file.content is Content.NODE]
         ours = {file.name: kind for file in nodes if (kind := our_files.recognize(file.source))}
         own_files = [file for file in files if not _is_from_manual(file.name, ours)]
-        project_reader = _project_reader(root, own_files, all_files, rules)
+        # A spare starter is nobody's work, so it doesn't make a student's folder a class.
+        work = [file for file in own_files if ours.get(file.name) is not OurFile.STARTER]
+        project_reader = _project_reader(root, work, all_files, rules)
         if is_one_student and project_reader is None:
             project_reader = reader_of(all_files)
         if project_reader:
-            nodes = [file for file in rules.solutions(own_files, project_reader) if file.content is Content.NODE]
-        own_names = [file.name for file in nodes if not _is_from_manual(file.name, ours) and not is_test(file)]
-        for hand_in, its_files in _hand_ins(root, files, own_names, rules.starter_stems).items():
+            nodes = rules.nodes(own_files)
+        nodes = [file for file in nodes if not _is_from_manual(file.name, ours) and not is_test(file)]
+        for hand_in, its_files in _hand_ins(root, files, _students_folder(nodes, rules), is_one_student).items():
             solutions = rules.solutions(in_order(its_files), project_reader or reader_of(its_files, class_names))
             is_loose = all(file.name.parent == hand_in.parent for file in its_files)
             if solutions or not is_loose or not all(is_test(file) or rules.is_library_copy(file) for file in its_files):
@@ -80,7 +82,8 @@ def _project_reader(
 ) -> Reader | None:
     """If one of the command's arguments is a single student's work, return the files that it may import."""
     if [file.name for file in files] != [root]:
-        return reader_of(files) if rules.is_one_project(files) else None
+        own_files = [file for file in all_files if file.name.is_relative_to(root)]
+        return reader_of(own_files) if rules.is_one_project(files) else None
     # A file that is named by itself imports from its folder, unless that is the class's folder.
     neighbours = [file for file in all_files if root.absolute().parent in file.name.absolute().parents]
     return read_from_disk if len(neighbours) == 1 or rules.is_one_project(neighbours) else None
@@ -90,6 +93,7 @@ def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterato
     """Each file in the top folder has become a hand-in, even one that a solution there imports."""
     judged = [entry.file for entry in entries if entry.file]
     imported = {path for file in judged for path in helper_paths(file)}
+    imported |= {package for path in imported for package in path.parents}
     for entry in entries:
         if entry.file is not None:
             importers = [file for file in judged if entry.file.name in helper_paths(file, only_importable=True)]
@@ -103,7 +107,7 @@ def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterato
 
 
 def _hand_ins(
-    root: Path, files: list[ClassFile], solution_names: list[Path], starter_stems: set[str]
+    root: Path, files: list[ClassFile], students_folder: Path | None, is_one_student: bool
 ) -> dict[Path, list[ClassFile]]:
     """Group the files by their hand-in.
 
@@ -113,12 +117,14 @@ def _hand_ins(
     """
     folder = root
     while files and all(file.name != folder for file in files):
-        if _is_one_students(folder, solution_names, starter_stems):
+        if folder == students_folder:
             break
         children = {file.name: folder / file.name.relative_to(folder).parts[0] for file in files}
         if len(set(children.values())) == 1:
             folder = children[files[0].name]
             continue
+        if is_one_student:
+            break
         files_by_stem = defaultdict(list)  # ana.py and ana.pdf are one hand-in
         for file in files:
             # A loose file lies directly in the class's folder, and not in a student's folder or archive.
@@ -132,10 +138,16 @@ def _hand_ins(
     return {_without_ending(folder) if is_file else folder: files} if files else {}
 
 
-def _is_one_students(folder: Path, solution_names: list[Path], starter_stems: set[str]) -> bool:
-    """Whether all solutions lie directly in the folder, and are named after an exercise and not after a student."""
-    is_hers = [name.parent == folder and _without_ending(name).name in starter_stems for name in solution_names]
-    return bool(is_hers) and all(is_hers)
+def _students_folder(solutions: list[ClassFile], rules: ProjectRules) -> Path | None:
+    """Return the folder of the solutions, if their names show that it is one student's.
+
+    Either all are named after their exercises, or one is and has helpers. At this point, files have helpers only if
+    they form a single project.
+    """
+    named = list(filter(rules.is_named_after_exercise, solutions))
+    folders = {file.name.parent for file in named}
+    is_one_student = named == solutions or any(map(helper_paths, named))
+    return folders.pop() if len(folders) == 1 and is_one_student else None
 
 
 def _without_ending(path: Path) -> Path:
@@ -160,7 +172,7 @@ def _entries(
             yield Entry(hand_in, str(file.name), None, _("This is Coreto's worked solution."), OUR_SOLUTION)
         else:
             remark = _("This is Coreto's starter, unchanged.") if file.name in ours else ""
-            yield Entry(hand_in, str(file.name), file, remark)
+            yield Entry(hand_in, str(file.name), file, f"{remark} {file.warning}".strip())
     if own_candidates:
         return
     name = str(files[0].name if len(files) == 1 else path)
@@ -171,9 +183,10 @@ def _entries(
 
 
 def _what_was_found(files: list[ClassFile]) -> str:
+    folder_problems = [file.problem for file in files if file.content is Content.EMPTY_FOLDER and file.problem]
     files = [file for file in files if file.content is not Content.EMPTY_FOLDER]
     if not files:
-        return _("The folder is empty.")
+        return folder_problems[0] if folder_problems else _("The folder is empty.")
     if problems := [file.problem for file in files if file.problem]:
         return problems[0]
     if other_language := other_language_sentence(file.name for file in files):

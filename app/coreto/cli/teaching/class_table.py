@@ -15,9 +15,9 @@ from pathlib import Path
 
 from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
-from coreto.cli.teaching.autograding import ResultFiles
+from coreto.cli.teaching.autograding import ResultFiles, only_submission
 from coreto.cli.teaching.class_files import ClassFile, Content, read_class, skipped
-from coreto.cli.teaching.class_projects import helper_paths, is_test
+from coreto.cli.teaching.class_projects import ProjectRules
 from coreto.cli.teaching.class_roster import NO_NODE, Entry, roster
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS, chosen_levels, chosen_seeds
 from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
@@ -40,7 +40,6 @@ from coreto.output.tables import table_lines
 from coreto.teaching.manual import documents
 from coreto.texts import N_, _
 from coreto.texts.user_text import reason_of, with_home
-from coreto.tools.compose.folders import name_list
 
 _HEADINGS = {
     "file": N_("file"),
@@ -123,31 +122,16 @@ def _read_roster(
         sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
         other_language = other_language_sentence(file.name for file in files)
         raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
-    used = {path for entry in entries if entry.file for path in (entry.file.name, *helper_paths(entry.file))}
+    rules = ProjectRules(due, library)
     if is_one_student:
-        entries = [_only_submission(entries, due)]
-    return entries, skipped(file for file in files if file.name not in used and not is_test(file))
-
-
-def _only_submission(entries: list[Entry], due: Exercise | None) -> Entry:
-    """Gradescope grades one student at a time, whose folder may also hold solutions to other exercises."""
-    solutions = [entry for entry in entries if entry.rule != NO_NODE]
-    if due is not None:
-        declared = [(entry, entry.file and declared_exercise(entry.file.source)) for entry in solutions]
-        solutions = [entry for entry, name in declared if name in (None, due.name)] or solutions
-    if len(solutions) > 1:
-        names = name_list([entry.name for entry in solutions])
-        sentence = _(
-            "--gradescope takes one solution, but found {files}. For a class, use --junit or --csv.", files=names
-        )
-        raise CommandError(sentence, USAGE)
-    return solutions[0]
+        entries = [only_submission(entries, rules, our_files)]
+    return entries, skipped(rules.unused(files))
 
 
 def _verdict_to_write(entry: Entry, verdict: FileVerdict | None) -> FileVerdict:
     if entry.file is None or verdict is None:
         return FileVerdict(entry.name, failure=Failure(entry.rule or NO_NODE, entry.remark))
-    return replace(verdict, exercise=verdict.exercise or declared_exercise(entry.file.source))
+    return replace(verdict, exercise=verdict.exercise or declared_exercise(entry.file.source), remark=entry.remark)
 
 
 def _judge_until_interrupted(
@@ -176,6 +160,8 @@ def _judge_until_interrupted(
 def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
     """Return what the teacher should know before she grades by the table."""
     lines = []
+    if any(verdict.line_is_symptom for verdict in verdicts):
+        lines.append(_("Line numbers show where a failure surfaced; the cause may be elsewhere."))
     if (seeds := assignment.seeds) != DEFAULT_SEEDS:
         lines.append(_("Seeds tested: {first} to {last}.", first=seeds[0], last=seeds[-1]))
     rules = Counter(verdict.failure.rule for verdict in verdicts if verdict.failure and verdict.result == "failed")

@@ -23,7 +23,7 @@ from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_map import (
     NO_HELPERS,
 )
-from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.helper_files import find_helpers, library_warnings
 from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.student_code.source_files import read_source
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
@@ -165,7 +165,7 @@ class _Session:
         """Whether all levels have passed with at least the default seeds."""
         self._failed_level: int | None = None
         self._failed_seed: int | None = None
-        self._warnings: list[str] = []
+        self._warnings = library_warnings(path, own.file.library) if own else []
 
     def test(self, pool: WorkerPool) -> None:
         exercise = self._exercise = pool.exercise
@@ -187,7 +187,7 @@ class _Session:
                 return
             self._print_progress(f"✓ {heading}")
             self._passed_levels.append(level)
-        self._warnings = pool.warnings()
+        self._warnings += pool.warnings()
         has_all_seeds = DEFAULT_SEEDS[0] in self._seeds and DEFAULT_SEEDS[-1] in self._seeds
         self._is_solved = has_all_seeds and len(self._passed_levels) == len(exercise.levels)
         if self._is_solved and exercise.is_ours:
@@ -226,7 +226,7 @@ class _Session:
         if self._exercise is not None:
             _print("")
         width = columns(sys.stdout)
-        verdict = explanation.verdict_lines(width)
+        verdict = explanation.verdict_lines(width) + [line for warning in self._warnings for line in _wrap(warning)]
         commands = self._next_commands(explanation)
         if not explanation.steps:
             _print(*verdict, *commands)
@@ -283,6 +283,7 @@ class _Session:
         verdict = FileVerdict(str(self._path), name, passed_levels=self._passed_levels, failed_level=self._failed_level)
         if self.explanation is not None:
             verdict.failure, verdict.explanation = self.explanation.failure, self.explanation.text()
+            verdict.remark = " ".join(self._warnings)
         if self._failed_seed is not None:
             advice = _("To repeat it, with your print() and breakpoint():")
             verdict.explanation += f"\n\n{advice}\n  {self._repeat_command()}"

@@ -26,7 +26,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.exercises.explaining.disk_copies import DiskCopies
-from coreto.exercises.source_map import code_at
+from coreto.exercises.source_map import code_at, format_call
 from coreto.exercises.student_code.node_driver import unpack
 from coreto.exercises.trace import Failure, Report, Run, Send, Step, StepKind, Store
 from coreto.exercises.variables import DEPTH_MAX, describe
@@ -59,7 +59,7 @@ class Event(NamedTuple):
         if self.line is None:
             return ""
         callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
-        return f"{min(callers)}→{self.line}" if len(callers) == 1 else str(self.line)
+        return format_call(min(callers), self.line) if len(callers) == 1 else str(self.line)
 
 
 def story_of(run: Run, source: str) -> list[Event]:

@@ -15,7 +15,7 @@ from pathlib import Path
 from coreto.exercises.source_map import NO_HELPERS, Helper, Helpers
 from coreto.exercises.student_code.imports import is_reserved
 from coreto.exercises.student_code.module_loader import absolute_name
-from coreto.exercises.student_code.source_clues import imported_names, parse_or_none
+from coreto.exercises.student_code.source_clues import fingerprint, imported_names, parse_or_none
 from coreto.exercises.student_code.source_files import PYTHON_ENDINGS, read_source
 from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, reason_of
@@ -47,9 +47,7 @@ def find_helpers(path: Path, source: str, library: Helpers = NO_HELPERS, read: R
         top_name = name.partition(".")[0]
         if name in helpers or top_name in library_packages or is_reserved(top_name):
             continue
-        stem = path.parent.joinpath(*name.split("."))
-        candidates = [stem / "__init__.py", *(stem.with_name(stem.name + ending) for ending in PYTHON_ENDINGS)]
-        helper = next(filter(None, map(read, candidates)), None)
+        helper = _read_module(path.parent, name, read)
         if helper is None or helper.path == path:
             continue
         if len(helpers) >= HELPERS_MAX:
@@ -57,6 +55,22 @@ def find_helpers(path: Path, source: str, library: Helpers = NO_HELPERS, read: R
         helpers[name] = helper
         pending += _module_names(helper.source, package=name if helper.is_package else name.rpartition(".")[0])
     return {**helpers, **library}
+
+
+def library_warnings(path: Path, library: Helpers, read: Reader = read_from_disk) -> list[str]:
+    """Warn about each copy of a library file, beside a solution, whose code differs from the task's."""
+    copies = [(_read_module(path.parent, name, read), original) for name, original in library.items()]
+    return [
+        _("Warning: the changes in {file} are ignored. The task's own version of that file is used.", file=copy.path)
+        for copy, original in copies
+        if copy and not copy.problem and fingerprint(copy.source) != fingerprint(original.source)
+    ]
+
+
+def _read_module(folder: Path, name: str, read: Reader) -> Helper | None:
+    stem = folder.joinpath(*name.split("."))
+    candidates = [stem / "__init__.py", *(stem.with_name(stem.name + ending) for ending in PYTHON_ENDINGS)]
+    return next(filter(None, map(read, candidates)), None)
 
 
 def import_statements(tree: ast.AST) -> Iterator[ast.Import | ast.ImportFrom]:

@@ -156,6 +156,10 @@ class Solution:
         """Return the first line that defines a name, preferably in this module."""
         return self._find_line(partial(_line_of_definition, name=name), module)
 
+    def main_file_defines(self, attribute: str) -> bool:
+        """Whether the node has this attribute from a class of the main file."""
+        return any(attribute in vars(base) for base in self.node_class.__mro__ if base.__module__ == MODULE_NAME)
+
     def handler_lines(self) -> set[int]:
         """Return the lines of the four handlers, excluding the methods that they call."""
         return {

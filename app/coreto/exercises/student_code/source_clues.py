@@ -7,6 +7,7 @@ The last functions help to sort the files that a class has handed in.
 from __future__ import annotations
 
 import ast
+import hashlib
 import re
 import warnings
 from collections.abc import Iterator
@@ -95,6 +96,19 @@ def imports_module(tree: ast.Module, module: str) -> bool:
     names = [node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
     names += [alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names]
     return module in names
+
+
+def fingerprint(source: str) -> str | None:
+    """Return a digest of the code, or None if Python cannot parse it."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(source)
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) and ast.get_docstring(node) is not None:
+                del node.body[0]
+        return hashlib.sha256(ast.unparse(tree).encode(errors="replace")).hexdigest()[:16]
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
 
 
 def imported_names(source: str) -> set[str]:

@@ -72,6 +72,10 @@ class FileVerdict:
     warnings: list[str] = field(default_factory=list)
     explanation: str = ""
     """The failure in full, for an autograder."""
+    remark: str = ""
+    """What an autograder should show above the explanation, such as which files were ignored."""
+    line_is_symptom: bool = False
+    """Whether the failure's line only made the report that a check rejected, and may be correct."""
 
     @property
     def result(self) -> str:
@@ -159,6 +163,7 @@ def _test_levels(hand_in: HandIn, verdict: FileVerdict, assignment: Assignment, 
                 verdict.explanation = f"{heading}\n\n{hand_in.explain(failure, failed_run)}"
             if named_reports := [report for report in failure.reports if report]:
                 failure = failure._replace(line=named_reports[-1].line)
+                verdict.line_is_symptom = True
             raise FailureError(failure._replace(evidence=(), reports=()))
         verdict.passed_levels.append(level)
         if level == 1:
