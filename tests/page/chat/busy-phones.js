@@ -24,6 +24,27 @@ async function enteredPhone(answers) {
   return { talk, paths, failure };
 }
 
+/** Post over a link that has been silent for `silentMs`. Return a growing list with each attempt's `reject`. */
+async function postUnanswered(path, silentMs) {
+  const attempts = [];
+  const stream = new ReadableStream({ start: (source) => source.enqueue(Buffer.from('{"alive":true}\n')) });
+  globalThis.fetch = async (wanted, { signal }) => {
+    if (wanted === "live") return { ok: true, body: stream };
+    return new Promise((_resolve, reject) => {
+      attempts.push(reject);
+      signal.addEventListener("abort", reject);
+    });
+  };
+  const link = new Link("key", ignore, ignore);
+  Date.now = () => 0;
+  link.open();
+  await settle();
+  timers = [];
+  link.post(path, {});
+  Date.now = () => silentMs;
+  return attempts;
+}
+
 const CASES = {
   async login() {
     const busy = { "chat/enter": { user: "ana", partial: true }, "chat/places": { error: "busy", code: "overloaded" } };
@@ -45,23 +66,21 @@ const CASES = {
   },
 
   async attempts(path, silentMs) {
-    let attempts = 0;
-    const stream = new ReadableStream({ start: (source) => source.enqueue(Buffer.from('{"alive":true}\n')) });
-    globalThis.fetch = async (wanted, { signal }) => {
-      if (wanted === "live") return { ok: true, body: stream };
-      attempts += 1;
-      return new Promise((_resolve, reject) => signal.addEventListener("abort", reject));
-    };
-    const link = new Link("key", ignore, ignore);
-    Date.now = () => 0;
-    link.open();
-    await settle();
-    timers = [];
-    link.post(path, {});
-    Date.now = () => silentMs;
+    const attempts = await postUnanswered(path, silentMs);
     timers[0]?.run();
     await settle();
-    return attempts;
+    return attempts.length;
+  },
+
+  async pauseAfterReset(resends) {
+    const attempts = await postUnanswered("chat/send", 5000);
+    for (let count = 0; count < resends; count += 1) {
+      timers.at(-1).run();
+      await settle();
+    }
+    attempts.at(-1)(new Error("connection reset"));
+    await settle();
+    return timers.at(-1).ms;
   },
 };
 

@@ -44,3 +44,7 @@ def test_news_for_a_hundred_phones_is_followed_up_at_a_random_time(line, paths):
 )
 def test_only_a_message_is_resent_and_only_during_an_outage(path, silent_ms, attempts):
     assert phone("attempts", 0, path, silent_ms) == attempts
+
+
+def test_resends_during_an_outage_do_not_lengthen_the_pause_after_an_error():
+    assert phone("pauseAfterReset", 0.5, 4) == 300

@@ -131,7 +131,7 @@ export class Link {
     const headers = { ...this.headers, "Content-Type": "application/json" };
     const body = JSON.stringify({ ...data, number: randomName() }); // by which Coreto recognises a repeated line
     const until = Date.now() + SEND_MS;
-    for (let tries = 0; ; tries += 1) {
+    for (let failures = 0; ; ) {
       // During an outage, TCP waits longer and longer before it retransmits, so a new connection gets through sooner.
       // Repeating a message is safe because of its id.
       const attempt = new AbortController();
@@ -145,7 +145,7 @@ export class Link {
         return { error: reason || `${answer.status} ${answer.statusText}`, code: answer.status === 403 && !reason ? "no_key" : "" };
       } catch (error) {
         if (Date.now() > until) return { error: String(error), code: "no_contact" };
-        if (!attempt.signal.aborted) await pause(tries);
+        if (!attempt.signal.aborted) await pause(failures++); // our own aborts must not lengthen the pause
       } finally {
         clearInterval(watchdog);
       }
