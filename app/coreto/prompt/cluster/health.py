@@ -22,8 +22,9 @@ from coreto.core.health.state import BEHIND_MAX as BEHIND_MAX  # noqa: PLC0414 -
 from coreto.core.health.state import ClusterState, Voter, VoterState
 from coreto.journal.event_sentences import write_span
 from coreto.output.results import Column, Rows
+from coreto.prompt.cluster.display_labels import with_display_labels
 from coreto.prompt.cluster.fitness import slow_writes_text, unfit_text, waiting_text
-from coreto.prompt.cluster.state import ROLE_LABELS, STATE_LABELS, ClusterView, stop_text, view_of
+from coreto.prompt.cluster.state import DISPLAYED_STATES, ROLE_LABELS, STATE_LABELS, ClusterView, stop_text, view_of
 from coreto.prompt.cluster.summary import line_of, margin_of
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
@@ -231,7 +232,7 @@ def health_table(health: Health) -> Rows:
         (server.name, _(ROLE_LABELS[server.part]), _(STATE_LABELS[server.state]), server.behind)
         for server in (*health.servers, *health.learners)
     )
-    return Rows(verdict(health), columns, rows)
+    return with_display_labels(Rows(verdict(health), columns, rows))
 
 
 def verdict(health: Health) -> str:
@@ -255,7 +256,7 @@ def _state_of(name: str, voter: Voter) -> str:
     """Name a voter's state, unless it is alive. A long silence towards the coordinator comes with its length."""
     if voter.state == "alive":
         return ""
-    state = _(STATE_LABELS[voter.state])
+    state = _(DISPLAYED_STATES[voter.state])
     if voter.has_replied and voter.silent is not None and voter.silent >= COPY_TIMEOUT:
         return _(
             "{name} has confirmed no copy for {time} ({state})", name=name, time=write_span(voter.silent), state=state

@@ -26,6 +26,8 @@ STATE_LABELS: dict[VoterState, str] = {
     "unresponsive": N_("not answering"),
     "unknown": N_("unknown"),
 }
+DISPLAYED_STATES: dict[VoterState, str] = {**STATE_LABELS, "killed": N_("down"), "unresponsive": N_("not responding")}
+"""The labels that people see. Scripts get `STATE_LABELS`."""
 
 ROLE_LABELS = {
     "coordinator": N_("coordinator"),
@@ -176,7 +178,7 @@ def no_server_text(paused_names: Sequence[str]) -> str:
 
 def state_details(states: Mapping[str, VoterState]) -> str:
     """Return what follows a count of live servers, such as ` (s3 cut off)`."""
-    details = ", ".join(f"{name} {_(STATE_LABELS[state])}" for name, state in states.items() if state != "alive")
+    details = ", ".join(f"{name} {_(DISPLAYED_STATES[state])}" for name, state in states.items() if state != "alive")
     return f" ({details})" if details else ""
 
 

@@ -30,6 +30,7 @@ from coreto.output.results import ALL_WORDS, Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
 from coreto.prompt.cluster.admin_results import announcement_result, election_table
 from coreto.prompt.cluster.coordinator_name import confirmed_coordinator, no_coordinator_sentence, resolve_roles
+from coreto.prompt.cluster.display_labels import with_display_labels
 from coreto.prompt.cluster.health import Health, check_health, health_of, health_table
 from coreto.prompt.cluster.journal_notices import notices_from_journal
 from coreto.prompt.cluster.server_names import COORDINATOR_WORDS
@@ -104,7 +105,7 @@ MESSAGE = "message"
 def _servers(session: ChatSession) -> Rows:
     view = session.check_cluster()
     reports = session.chat.survey() if view.voters else []  # servers that others wrote have no such status
-    return servers_table(session.chat.servers(), reports, view)
+    return with_display_labels(servers_table(session.chat.servers(), reports, view))
 
 
 @command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar compare")
@@ -113,7 +114,7 @@ def _top(session: ChatSession) -> Rows:
     session.progress = _("measuring for {seconds} s", seconds=MEASURE_SECONDS)
     cancellation.sleep(MEASURE_SECONDS)
     rows = server_rows(first_survey, session.chat.survey(), session.check_cluster())
-    return _explain_if_empty(server_table(rows), session)
+    return with_display_labels(_explain_if_empty(server_table(rows), session))
 
 
 def _explain_if_empty(table: Rows, session: ChatSession) -> Rows:
