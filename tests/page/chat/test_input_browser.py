@@ -133,3 +133,19 @@ def test_command_pasted_after_who_shows_its_result_or_error(browser, room):
                 person.type("/who\n/election")
             expect(person.page.locator("dialog")).to_contain_text("Find a person")
             expect(person.page.locator("dialog")).to_contain_text(outcome)
+
+
+def test_text_does_not_overtake_a_join_on_a_slow_network(browser, room):
+    cluster, phones = room
+    with windows(browser) as window, Client(cluster.broker) as client:
+        client.login("eva")
+        rui = window(phones).enter_unprotected("rui")
+        held = []
+        rui.page.route("**/chat/read", lambda route, _request: held.append(route), times=1)
+        with rui.page.expect_request("**/chat/read"):
+            rui.type("/join @eva")
+        rui.type("only for eva")
+        held[0].continue_()
+        rui.is_in("@ eva")
+        rui.say("hello")
+        assert "only for eva" not in [row.message for row in client.history(channel="geral")]

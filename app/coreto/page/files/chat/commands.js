@@ -93,7 +93,8 @@ async function writeElsewhere(talk, place, text) {
  */
 export async function runLine(talk, place, line, waits = false) {
   const { user } = talk;
-  const { error, command, arguments: given, is_chat: isChat, may_name_destination: mayNameDestination = true } = await talk.attempt("read", { line });
+  talk.lastParse = talk.attempt("read", { line });
+  const { error, command, arguments: given, is_chat: isChat, may_name_destination: mayNameDestination = true } = await talk.lastParse;
   // A /join is in doubt until its conversation opens.
   if (error ? mayNameDestination : command === "join" && given.place) talk.isPlaceInDoubt = true;
   if (command === "message" || BEGINS_WITH_PERSON.test(line)) {

@@ -44,6 +44,9 @@ export async function submitInput(talk, place, text) {
   const runWhole = async () => (await runItem(talk, place, text)) || restore(text);
   const sendHere = { label: words.sendWhole(titleOf(place)), act: () => talk.write(place, unescaped(text)) };
 
+  await talk.lastParse; // on a slow network, this text could otherwise overtake a /join
+  if (talk.user !== user) return;
+
   const mistyped = isCommand(text) ? null : MISTYPED_COMMAND.exec(folded(text.trim()));
   if (mistyped && (mistyped[1] || mistyped[2] || (await mayBeUser(talk, mistyped[3])))) {
     if (talk.user !== user) return;

@@ -36,6 +36,8 @@ export class Talk {
   place = "";
   /** Whether an attempt to address somebody else has failed, so that text for `place` needs a confirmation. */
   isPlaceInDoubt = false;
+  /** The request that parses the latest command. @type {Promise<any>} */
+  lastParse = Promise.resolve();
   stretch = new Stretch();
   /** The log index after which the unread line is drawn. */
   readUntil = Infinity;
