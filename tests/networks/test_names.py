@@ -96,7 +96,7 @@ def _try_to_be_the_teacher(teacher, projector, bia, caio):
 
 
 def _lose_a_code(projector, bia):
-    bia.page.get_by_role("button", name="Back to the conversations").click()
+    bia.page.get_by_role("button", name="Back to conversations").click()
     bia.tap("Log out")
     bia.tap("Show the code")
     lost = bia.page.text_content(".chat-code")
@@ -114,7 +114,7 @@ def _lose_a_code(projector, bia):
     projector.tap("Show the code")
     code = projector.page.text_content(".chat-code")
     assert code not in covered
-    bia.page.get_by_label("Code of this name").fill(code.upper())
-    bia.tap("Enter")
+    bia.page.get_by_label("Code for this name").fill(code.upper())
+    bia.tap("Join")
     bia.is_in("@ prof")
     bia.sees(GRADE)

@@ -15,7 +15,7 @@ from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import PHONE, PROJECTOR, windows
 
 pytestmark = pytest.mark.timeout(900)
-ASK = "I have no code: ask the teacher"
+ASK = "No code? Ask the teacher"
 
 
 class Semester:
@@ -69,8 +69,8 @@ def asks(phone, name):
 
 def enters_with_code(phone, name, code):
     phone.try_name(name)
-    phone.page.get_by_label("Code of this name").fill(code)
-    phone.tap("Enter")
+    phone.page.get_by_label("Code for this name").fill(code)
+    phone.tap("Join")
     expect(phone.page.locator(".chat-heading h1")).to_be_visible()
 
 
@@ -160,9 +160,9 @@ def _third_week(semester):
     for name, phone in semester.phones.items():
         asks(phone, name)
     semester.others_send("claim")
-    projector.tap("Requests for names: 29")
+    projector.tap("Name requests: 29")
     projector.picture("semester-requests")
-    projector.tap("Admit all that nobody contests (29)")
+    projector.tap("Admit all uncontested (29)")
     for name, phone in semester.phones.items():
         phone.is_in("# geral")
         phone.say(f"{name} voltou")

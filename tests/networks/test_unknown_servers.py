@@ -39,13 +39,13 @@ def check_overview(page, name, most):
     expect(page.locator(f"[data-server={name}] .disk:not(.has)")).to_have_text(re.compile(TIME))
     expect(page.locator(".computer")).to_have_count(len(VOTERS))
     page.click(".health")
-    assert f"{name} coordinates" not in texts(page, ".verdict-details")
+    assert f"{name} is the coordinator" not in texts(page, ".verdict-details")
     page.keyboard.press("Escape")
     check_counts(page, ".outcome", most)
 
 
 def check_log(page, name, most):
-    expect(page.locator(f"[data-server={name}] .lack")).to_have_text(re.compile(f"not answering {TIME}"))
+    expect(page.locator(f"[data-server={name}] .lack")).to_have_text(re.compile(f"not responding {TIME}"))
     assert not page.locator(f"[data-server={name}] .entry").count()
     check_counts(page, "main h1, tfoot", most)
     assert not re.search(r"on \d of 3", texts(page, "main h1")), "the count is only a lower limit"
@@ -56,24 +56,25 @@ def check_election(page, name, most):
     assert not texts(page, f"[data-server={name}] .says")
     assert name not in texts(page, ".ballot.yes, .ballot.no, .promises .tinted")
     assert not re.search(
-        rf"{name} (?!does not|do not|and \S+ do not)|(?:promises?|that) of .*{name}", texts(page, "main h1")
+        rf"{name} (?!is not resp|are not resp|and \S+ are not resp)|promises? (?:from|and) .*{name}|{name}'s",
+        texts(page, "main h1"),
     )
-    assert texts(page, f".exchange[data-with={name}] b") in ("", "no answer")
+    assert texts(page, f".exchange[data-with={name}] b") in ("", "no reply")
     check_counts(page, ".tally, main h1", most)
 
 
 def check_clocks(page, name, _most):
-    expect(page.locator(".clocks")).to_contain_text(re.compile(f"{name}: not answering {TIME}"))
+    expect(page.locator(".clocks")).to_contain_text(re.compile(f"{name}: not responding {TIME}"))
     assert not page.locator(f".dial[data-server={name}], [data-server={name}] .reading").count()
 
 
 def check_lamport(page, name, _most):
     """It draws only past events, so the line that every lens has says all."""
-    expect(page.locator(".active-faults").get_by_title(re.compile(f"{name}: not answering {TIME}"))).to_be_visible()
+    expect(page.locator(".active-faults").get_by_title(re.compile(f"{name}: not responding {TIME}"))).to_be_visible()
 
 
 def check_network(page, name, _most):
-    expect(page.locator(f"[data-role={name}] .part")).to_have_text("? not answering")
+    expect(page.locator(f"[data-role={name}] .part")).to_have_text("? not responding")
 
 
 LENSES = {

@@ -24,7 +24,7 @@ SENTENCES = {
     "d": "disks and committed",
     "e    ": "s2 has a majority",
     "c   ": "s1 disagrees with the majority",
-    "t": "By the book",
+    "t": "Textbook rule",
     "s": "coordinator",
 }
 """The keys that are pressed at the end of the recording, and the headline after them."""

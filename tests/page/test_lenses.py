@@ -116,11 +116,11 @@ def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_pa
 def test_message_in_the_sandbox_arrives_only_when_it_is_delivered(browser, tmp_path):
     with tab(browser, exported(scripted(1)[0], tmp_path)) as page:
         press(page, "t")
-        for name in ("Sandbox", "ana sends to bia", "An event of caio", "An event of caio", "caio sends to bia"):
+        for name in ("Sandbox", "ana sends to bia", "Local event at caio", "Local event at caio", "caio sends to bia"):
             page.get_by_role("button", name=name, exact=True).press("Enter")
         assert [event["who"] for event in events_on_screen(page)] == ["ana", "caio", "caio", "caio"]
         page.get_by_role("button", name="deliver m2").press("Enter")
-        expect(page.locator(".cards")).to_contain_text("The 1 of ana is less than 4")
+        expect(page.locator(".cards")).to_contain_text("ana's 1 is less than 4")
         page.get_by_role("button", name="deliver m1").press("Enter")
         assert [event["value"] for event in events_on_screen(page)] == [1, 1, 2, 3, 4, 5]
 
@@ -175,7 +175,7 @@ def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, 
         assert set(counted) == {"s1", "s2", "s3"} - {liar}
         assert corrections == pytest.approx({clock.name: clock.adjustment for clock in real.clocks}, abs=0.002)
         if liar:
-            page.get_by_role("switch", name="Count the liar too").check()
+            page.get_by_role("switch", name="Include outliers").check()
             counted, average, _ = round_on_screen(page)
             assert len(counted) == 3
             assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
@@ -204,10 +204,10 @@ def test_round_is_not_shown_beside_a_clock_that_was_turned_after_it(browser, tmp
 
 # Election.
 ARROWS = {
-    "Pre-vote": "s1 → s2: “I hear no coordinator”",
-    "Promise": "s1 → s2: “I promise. My log ends with entry 2, of epoch 1”",
+    "Pre-vote": "s1 → s2: “I can't reach one”",
+    "Promise": "s1 → s2: “I promise. My log ends with entry 2, epoch 1”",
     "First entry": "s1 → s2: “Stored”",
-    "Announcement": "s2 → s1: “I coordinate”",
+    "Announcement": "s2 → s1: “I'm in charge”",
 }
 
 
@@ -225,7 +225,7 @@ def test_election_goes_through_five_phases_and_shows_the_promises_of_the_journal
             expect(page.locator(".phases .now")).to_contain_text(phase)
             assert page.locator(".voter .roof").count() == (phase in ("First entry", "Announcement"))
             if servers == 3 and phase in ARROWS:
-                expect(page.locator(".exchange")).to_have_text([ARROWS[phase], "s2 → s3: no answer", ""])
+                expect(page.locator(".exchange")).to_have_text([ARROWS[phase], "s2 → s3: no reply", ""])
             if servers == 3 and phase == "Promise":
                 expect(page.locator("[data-server=s1] .log-tile b")).to_have_text(["1", "2"])
             if phase == "Promise":
@@ -247,7 +247,7 @@ def test_same_moves_by_hand_give_bully_two_coordinators_and_the_majority_one(bro
         press(page, "e")
         for name in ("Bully", "cut off: s3"):
             page.get_by_role("button", name=name, exact=True).click()
-        expect(page.locator("h1")).to_have_text("Bully has two coordinators: s2 and s3. By majority, s2 coordinates.")
+        expect(page.locator("h1")).to_have_text("Bully has two coordinators: s2 and s3. A majority vote elects s2.")
         expect(page.locator(".sent li")).to_have_text(
             [
                 "s1 → s2: ELECTION",
@@ -273,7 +273,7 @@ def test_ring_of_a_follower_runs_out_when_it_suspects_the_coordinator(browser, t
         for early in (0.8, 0.3):
             page.evaluate("(time) => (coreto.app.player.goTo(time), coreto.app.draw())", first.time - early)
             wait = page.inner_text(f".voter[data-server={first.name}] .wait")
-            assert "suspects in" in wait
+            assert "times out in" in wait
             assert numbers(wait) == pytest.approx([early], abs=0.051)
 
 
@@ -281,7 +281,7 @@ def test_election_without_a_majority_ends_with_that_conclusion(browser, tmp_path
     with tab(browser, exported(scripted(3, "crash s2", "crash s3", "run 90")[0], tmp_path)) as page:
         go_to_end(page)
         press(page, "e", SPACE, SPACE, SPACE)
-        expect(page.locator("h1")).to_have_text("s1 reaches only 1 of 3. Without 2, nobody can be elected.")
+        expect(page.locator("h1")).to_have_text("s1 reaches only 1 of 3. An election needs 2.")
         page.get_by_role("button", name="Why?").click()
         lines = page.locator(".why li").all_inner_texts()
         assert "s3" in lines[0]
@@ -377,4 +377,4 @@ def test_tapped_system_of_25_containers_has_a_stage_an_election_and_its_own_lamp
         press(page, "t")
         assert [event["value"] for event in events_on_screen(page) if "send" in event["looks"]] == [3, 7, 4]
         page.locator(".event.send").last.press("Enter")
-        expect(page.locator(".cards .selected")).to_contain_text("at least 7 already, so this value is too low")
+        expect(page.locator(".cards .selected")).to_contain_text("already at least 7, so this value is too low")

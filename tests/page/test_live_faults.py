@@ -50,7 +50,7 @@ def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
 
 def test_role_that_is_cut_off_is_not_said_to_do_its_job(page, cluster):
     cluster.run("/partition broker,proxy | s1,s2,s3")
-    captions = ["broker ✂ requests do not get through", "proxy ✂ cut off from s1, s2 and s3", "reference gives ranks"]
+    captions = ["broker ✂ requests can't get through", "proxy ✂ cut off from s1, s2 and s3", "reference assigns ranks"]
     expect(page.locator(".services > span")).to_have_text(captions)
 
 
@@ -59,7 +59,7 @@ def test_former_election_is_not_shown_while_no_coordinator_is_confirmed(page, cl
     cluster.run("/slow-disk s1,s2,s3 60s")
     with zmq.Context() as context, PlainClient(context, cluster.broker, 1.0) as client, suppress(NoAnswerError):
         client.ask("login", user="ana")
-    expect(page.locator("h1")).not_to_contain_text("coordinates")
+    expect(page.locator("h1")).not_to_contain_text(re.compile("coordinates|is (now )?the coordinator"))
 
 
 def test_single_clock_is_not_said_to_agree_with_others(page, cluster):

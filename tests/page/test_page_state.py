@@ -103,7 +103,7 @@ def test_page_shows_that_no_side_of_a_partition_has_a_majority():
 def test_journal_of_one_server_does_not_say_that_the_chat_has_stopped():
     events, _stage = scripted(3)
     page = folded([event for event in events if event.lane == "s3"])
-    assert page["headline"]["en"] == "It is not known whether the chat works. s3 coordinates."
+    assert page["headline"]["en"] == "It is not known whether the chat works. s3 is the coordinator."
     assert (page["health"], page["quorum"]["together"]) == ("unknown", None)
 
 
@@ -141,14 +141,19 @@ def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, he
 @pytest.mark.parametrize(
     ("condition", "seen", "health", "headline"),
     [
-        ({}, {}, "healthy", "It survives the loss of any one of them. s3 coordinates."),
-        ({"cut_off": ["s1"]}, {}, "degraded", "One more failure can stop it. s3 coordinates. s1 is cut off."),
-        ({"alive": ["s2", "s3"]}, {}, "degraded", "One more failure stops it. s3 coordinates. s1 does not answer."),
+        ({}, {}, "healthy", "It survives the loss of any one of them. s3 is the coordinator."),
+        ({"cut_off": ["s1"]}, {}, "degraded", "One more failure can stop it. s3 is the coordinator. s1 is cut off."),
+        (
+            {"alive": ["s2", "s3"]},
+            {},
+            "degraded",
+            "One more failure stops it. s3 is the coordinator. s1 is not responding.",
+        ),
         ({"reaches_proxy": False}, {}, "degraded", "The proxy is cut off from s1, s2, s3:"),
         ({}, {"listed": ("s1", "s3")}, "degraded", "The reference is cut off from s2:"),
         ({}, {"has_proxy": False}, "degraded", "The proxy does not answer:"),
         ({}, {"listed": None}, "degraded", "The reference does not answer:"),
-        ({}, {"broker": "silent"}, "unsent", "own clients. s3 coordinates. The broker does not answer."),
+        ({}, {"broker": "silent"}, "unsent", "own clients. s3 is the coordinator. The broker does not answer."),
         ({}, {"confirmation": None}, "unknown", "No majority of the servers has answered in time."),
     ],
 )
@@ -157,7 +162,7 @@ def test_headline_tells_what_a_check_has_found_without_any_event(condition, seen
     shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))
     assert shown["health"] == health
     assert headline in shown["headline"]["en"]
-    assert ("s3 coordinates" in shown["headline"]["en"]) == (health != "unknown")
+    assert ("s3 is the coordinator" in shown["headline"]["en"]) == (health != "unknown")
 
 
 @pytest.mark.parametrize(("stopped", "may_work"), [((), True), (("s2",), False)])

@@ -110,7 +110,7 @@ def shows_the_bytes_of_an_own_message(page):
 
 FIXED_PICTURES = {
     ("first-chat", 0): [has(".journey", "hello!")],
-    ("first-chat", 2): [headline("only a send adds 1"), numbers(1, 1, 1, 1, 2, 2, 3)],
+    ("first-chat", 2): [headline("only sending adds 1"), numbers(1, 1, 1, 1, 2, 2, 3)],
     ("first-chat", 3): [in_chat("what time is it?"), is_last],
     ("first-chat", 4): [in_chat("what time is it?"), is_before_an_earlier_one],
     ("request-reply", 0): [holds(ana="OK", s1="m1")],
@@ -134,7 +134,7 @@ FIXED_PICTURES = {
     ("clocks", 4): [lambda page: expect(page.locator("main h1")).not_to_contain_text("off by")],
     ("two-coordinators", 0): [
         roofs(".log-grid", "s2", "s3"),
-        headline("each believe that they coordinate"),
+        headline("each claim to be coordinator"),
         has(".parted", "s3"),
     ],
     ("two-coordinators", 1): [marked_on("x", "s3"), headline("“x” is on 1 of 3 disks"), hides_the_rollback],
@@ -144,20 +144,20 @@ FIXED_PICTURES = {
         hides_the_rollback,
         roofs(".log-grid", "s2", "s3"),
     ],
-    ("two-coordinators", 3): [headline("“x” was never committed, and is rolled back"), roofs(".log-grid", "s2")],
+    ("two-coordinators", 3): [headline("“x” was never committed and was rolled back"), roofs(".log-grid", "s2")],
     ("two-coordinators", 4): [headline("“x” is on 4 of 5 disks"), marked_on("x", "s1", "s2", "s3", "s4")],
-    ("two-coordinators", 5): [headline("“x” is on 2 of 5 disks, but lost"), has(".legend", "epoch 3.s5, under s5")],
+    ("two-coordinators", 5): [headline("“x” is on 2 of 5 disks, but lost"), has(".legend", "epoch 3.s5, led by s5")],
     ("bully", 0): coordinators_by_rule("s2", "s2"),
     ("bully", 1): coordinators_by_rule("s3", "s3"),
     ("bully", 2): coordinators_by_rule("s2 s3", "s2"),
     ("bully", 3): coordinators_by_rule("s2 s3", "s3"),
     ("bully", 4): coordinators_by_rule("s1", ""),
     ("bully", 6): [has(".health", "Healthy")],
-    ("vector-clocks", 0): [has(".cards", "The 1 of ana is less than 3, but it cannot have caused")],
+    ("vector-clocks", 0): [has(".cards", "ana's 1 is less than 3, but it cannot have caused")],
     ("vector-clocks", 1): [numbers("1,0,0", "0,0,1", "0,0,2", "0,0,3")],
     ("vector-clocks", 2): [has(".cards .selected", "max((0,1,0), (2,0,0)) + (0,1,0) = (2,2,0)")],
     ("vector-clocks", 3): [has(".event.selected", "2,3,1"), has(".event.past >> nth=0", "1,0,0")],
-    ("vector-clocks", 4): [has(".cards", "(3,0,0) and (2,3,1): each is larger at some place")],
+    ("vector-clocks", 4): [has(".cards", "(3,0,0) and (2,3,1): each is larger in some position")],
     ("own-client", 1): [has(".stage", "proxy")],
     ("own-client", 2): [has(".cards .selected", "7 + 1 = 8"), has(".event.receive >> nth=-1", "max(2,7)")],
 }
@@ -199,10 +199,10 @@ class Run:
             ("clocks", 1): [has(".round .liar th", "s1")],
             ("clocks", 2): [has(".round .liar th", self.top), has(".lesson-answer", self.top)],
             ("partition", 0): [
-                marked_on("we are more", *self.majority, *self.learners),
-                self._on_disks("we are more", len(self.majority)),
+                marked_on("we have quorum", *self.majority, *self.learners),
+                self._on_disks("we have quorum", len(self.majority)),
             ],
-            ("partition", 1): [marked_on("we are more", *self.servers)],
+            ("partition", 1): [marked_on("we have quorum", *self.servers)],
             ("partition", 2): [marked_on("who leads now?", *self.others), roofs(".log-grid", self.voters[-2])],
             ("partition", 3): [
                 has(".health", f"No majority · 1 of {self.count}"),
@@ -297,7 +297,7 @@ def _give_lesson(name, room, prof, students, phones):
             wait_until(run.truths()[name, number], f"the journal agrees with card {number + 1} of {name}", 60)
         photograph(prof, f"{label}-{number + 1}", phones)
         expect(page.locator(".lesson-advance")).to_contain_text(
-            "The sheet" if card is lesson.cards[-1] else "Next card"
+            "Worksheet" if card is lesson.cards[-1] else "Next card"
         )
         press(page, "n")
     expect(page.locator(".lesson-sheet li")).to_have_count(len(lesson.sheet))

@@ -27,10 +27,10 @@ WRONG_SOLUTIONS = {
     "failover": (["/kill coordinator", "first try"], "Coordinators killed so far: 1."),
     "clocks": (["/skew s1 +8s"], "have not stayed far enough apart"),
     "partition": (["no cut"], "No link between two voters is cut."),
-    "two-coordinators": (["/kill coordinator", "first try"], "believes that it coordinates"),
+    "two-coordinators": (["/kill coordinator", "first try"], "thinks it is the coordinator"),
     "bully": (["/kill s1", "/kill s2", "/kill s3"], "You must not touch s"),
     "vector-clocks": (["event ana", "event ana", "event bia", "event bia"], "No event has the vector (2,2,2)."),
-    "own-client": ([], "No message of caio has arrived."),
+    "own-client": ([], "No message from caio has arrived."),
 }
 """For each challenge, a plausible attempt and why it is refused."""
 
@@ -126,7 +126,7 @@ class LoneLearner:
         if card.choices:
             self._predict(card, (card.answer + (1 + number if self.by_keyboard else -1)) % len(card.choices))
         elif is_open:
-            self.go_on("Do it")
+            self.go_on("Run it")
         expect(self.card.locator(".lesson-why")).to_be_visible()
         expect(self.card.locator(".lesson-why")).to_contain_text(with_any_names(card.result), timeout=1000)
         expect(self.card.locator("h1")).to_have_text(with_any_names(card.sentence))
@@ -142,7 +142,7 @@ class LoneLearner:
             self.page.keyboard.press(LETTERS[choice].lower())
         else:
             self.card.locator(".lesson-choice").nth(choice).click()
-        reason = "You predicted it." if choice == card.answer else card.reasons[choice]
+        reason = "You were right." if choice == card.answer else card.reasons[choice]
         assert reason
         expect(self.card.locator(".lesson-verdict")).to_contain_text(with_any_names(reason))
 

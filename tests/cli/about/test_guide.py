@@ -40,7 +40,7 @@ def test_each_item_of_a_numbered_list_begins_a_line():
 
 def test_question_sheet_of_a_lesson_contains_no_answers():
     sheet = run("guide", "first-chat", "--sheet", "--lang", "en").stdout
-    assert "1. Which server coordinates?" in sheet
+    assert "1. Which server is the coordinator?" in sheet
     assert "highest rank" not in sheet
 
 

@@ -86,7 +86,7 @@ def _talk_in_a_new_channel(ana, bia):
     ana.tap("Menu")
     ana.picture("chat-menu")
     assert serious_accessibility_problems(ana.page) == []
-    ana.page.get_by_label("Name of the channel").fill("provas")
+    ana.page.get_by_label("Channel name").fill("provas")
     ana.tap("Rename")
     for one in (ana, bia):
         one.is_in("# provas")
@@ -126,7 +126,7 @@ def _moderate(prof, ana, bia):
     bia.type("desculpa")
     expect(bia.page.locator(".failed")).to_contain_text("Not sent. The teacher has muted you")
     prof.tap("Menu")
-    prof.tap("Who may write")
+    prof.tap("Who can write")
     prof.tap("Let bia write again")
     expect(bia.page.locator(".chat-rules")).to_have_count(0)
     prof.tap("Close")
@@ -147,9 +147,9 @@ def _survive_faults(cluster, prof, ana, bia):
     steps = ana.page.locator(".chat-journey tbody td:nth-child(2)")
     expect(steps).to_have_count(5)
     told = " | ".join(steps.all_text_contents())
-    disks = r"on the disk of s[12]: 1 of 3 \| on the disk of s[12]: 2 of 3, a majority"
+    disks = r"on s[12]'s disk: 1 of 3 \| on s[12]'s disk: 2 of 3, a majority"
     assert re.fullmatch(
-        rf"(s[12]) makes it entry \d+, in epoch \d+ \| {disks} \| ✓ \1 confirms it \| not yet.* s3", told
+        rf"(s[12]) logs it as entry \d+ in epoch \d+ \| {disks} \| ✓ \1 confirms it \| not yet on s3's disk", told
     )
     ana.picture("chat-journey")
     ana.tap("Close")
@@ -290,7 +290,7 @@ def test_direct_message_that_is_refused_and_sent_again_stays_in_the_list(room, w
         };"""
     olga = window(room[1], before=refuse_once).enter("olga")
     olga.type("/message noel segredo")
-    expect(olga.page.locator(".chat-notice")).to_contain_text("No majority")
+    expect(olga.page.locator(".chat-notice")).to_contain_text("Can't reach a majority")
     olga.open("@noel")
     olga.tap("Send again")
     olga.sees("segredo")
@@ -379,7 +379,7 @@ def test_teacher_in_a_low_window_reaches_the_input_and_gets_tables(room, window)
 def test_tab_with_an_old_key_works_again_when_the_new_address_is_pasted(room, window):
     _cluster, phones = room
     phone = window(phones.partition("#")[0] + "#k=old")
-    expect(phone.page.get_by_role("alert")).to_contain_text("This address is old")
+    expect(phone.page.get_by_role("alert")).to_contain_text("This address has expired")
     assert all("403" in error for error in phone.errors)
     phone.errors.clear()
     phone.page.evaluate("address => { location.href = address; }", phones + ").")
@@ -422,4 +422,4 @@ def test_long_lists_are_complete_or_say_that_they_are_not(browser):
         prof.tap("Close")
         prof.page.fill(".chat-composer textarea", "/search presente")
         prof.tap("Send")
-        expect(prof.page.locator("dialog [role=status]")).to_contain_text("The newest 50 messages found.")
+        expect(prof.page.locator("dialog [role=status]")).to_contain_text("Showing the newest 50 matches.")

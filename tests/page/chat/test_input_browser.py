@@ -68,7 +68,7 @@ def test_logout_clears_private_text_in_every_tab(browser, room):
         other_tab.goto(phones)
         other_tab.fill(EDITOR, "secret draft")
         ana.type("/message nobody secret")
-        expect(ana.page.locator(".chat-notice")).to_contain_text("Nobody has this name")
+        expect(ana.page.locator(".chat-notice")).to_contain_text("There is no such user")
         ana.type("/logout")
         ana.page.click("dialog button.primary")
         for tab in (ana.page, other_tab):

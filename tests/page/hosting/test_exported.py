@@ -27,7 +27,7 @@ def test_page_has_a_title_and_chapters_and_opens_at_the_first_fault(browser, tmp
         chapters = page.locator(".chapters li").all_inner_texts()
         assert [chapters[0], chapters[-1]] == ["1. s3 coordinates epoch 1", f"{len(chapters)}. s2 coordinates epoch 2"]
         expect(page.locator(".chapters [aria-current]")).to_contain_text("2. ")
-        expect(page.locator(".mode")).to_have_text("Held")
+        expect(page.locator(".mode")).to_have_text("Paused")
         press(page, "l")
         pictures = []
         for place in (0, -1):

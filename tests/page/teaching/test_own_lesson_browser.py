@@ -62,7 +62,7 @@ def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_ta
         page.locator(".own").scroll_into_view_if_needed()
         prof.picture("own-list")
         page.click(".own button.primary")
-        for label in ("Do it", "Next card"):
+        for label in ("Run it", "Next card"):
             page.get_by_role("button", name=label).click()
         for phone, choice in ((ana, 0), (ana, 1), (nameless, 0)):  # ana changes her mind
             expect(phone.page.locator(".poll h1")).to_have_text(QUESTION)
@@ -71,7 +71,7 @@ def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_ta
         expect(page.locator(".lesson-invitation")).to_contain_text("2 of 2 voted")
         expect(page.locator(".health")).to_contain_text("No majority")
         assert accessibility_problems(page) == accessibility_problems(ana.page) == []
-        page.get_by_role("button", name="Let the cluster answer").click()
+        page.get_by_role("button", name="Run the experiment").click()
         expect(page.locator(".lesson-band")).to_contain_text("Um não é maioria, e 2 * 1 < 3.")
         expect(page.locator(".lesson-tally b")).to_have_text(["1", "1"])
         expect(page.locator("main h1")).to_contain_text("“e aí?” was refused")
@@ -136,7 +136,7 @@ def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_o
         expect(phone.page.locator(".poll-choice").first).to_have_attribute("aria-pressed", "true")
         skip_to(2)
         press(page, "n")
-        page.get_by_role("button", name="Do it").click()
+        page.get_by_role("button", name="Run it").click()
         expect(surprise).to_contain_text("s4")
         skip_to(4)
         press(page, "n")  # this card expects a refusal, but nobody was killed
@@ -157,6 +157,6 @@ def test_another_try_turns_the_clocks_back(browser):
         page.click("[data-tab=learn]")
         page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(plan))
         page.click(".own button.primary")
-        for label, seconds in (("Do it", -9), ("Try again", 0)):
+        for label, seconds in (("Run it", -9), ("Try again", 0)):
             page.get_by_role("button", name=label).click()
             page.wait_for_function(are_ahead, arg=seconds)

@@ -88,7 +88,7 @@ def test_win_is_in_view_on_a_phone_and_the_message_survives_the_rest_of_the_game
         expect(page.locator(".puzzle-won h2")).to_have_text("You broke it!")
         expect(page.locator(".puzzle-won")).to_be_in_viewport(ratio=0.9)
         press(page, "n")
-        page.get_by_role("button", name="Play on with the rule").click()
+        page.get_by_role("button", name="Continue with the rule").click()
         expect(page.locator(".puzzle-fate")).to_contain_text("no ✓")
         press(page, "p")
         expect(page.locator(".puzzle-fate")).to_contain_text("“pizza” has its ✓")

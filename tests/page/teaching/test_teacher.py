@@ -65,9 +65,9 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     expect(page.locator(".bubble")).to_have_text("ana<b>oi</b>")
     expect(page.locator(".disk.has")).to_have_count(3)
     expect(page.locator(".step.now")).to_contain_text("two of three disks")
-    expect(page.locator(".step.now")).to_contain_text("the disk of s1 was slowed")
+    expect(page.locator(".step.now")).to_contain_text("s1's disk was slowed")
     press(page, " ")
-    expect(page.locator(".mode")).to_have_text("Held")
+    expect(page.locator(".mode")).to_have_text("Paused")
     expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
     expect(page.locator(".active-faults")).to_contain_text("every write to the disk of s1")
     assert page.locator(".machine b").all_inner_texts() == ["s1", "s2", "s3"]
@@ -77,7 +77,7 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     kill_coordinator(page)
     page.get_by_role("button", name="See how").click()
     expect(page.locator("[data-tab][aria-current]")).to_have_text("Election")
-    expect(page.locator(".mode")).to_have_text("Held")
+    expect(page.locator(".mode")).to_have_text("Paused")
     press(page, "End", "d")
     wait_until(lambda: "error" not in shown.run("/login bia"), "bia logs in", SECONDS)
     wait_until(lambda: "error" not in shown.run("/message ana segredo"), "bia writes", SECONDS)
@@ -123,13 +123,13 @@ def test_line_across_the_stage_cuts_the_network_and_a_role_has_a_menu(page):
     page.get_by_role("button", name="Latest message").press("Enter")
     expect(page.locator(".about")).to_contain_text("from ")
     press(page, "m")
-    page.get_by_title("Block the messages from s1 to s2").press("Enter")
+    page.get_by_title("Block messages from s1 to s2").press("Enter")
     expect(page.locator(".links .broken", has_text="cut")).to_have_count(1)
     assert serious_accessibility_problems(page) == []
     press(page, "p")
     expect(page.get_by_alt_text("Plots")).to_be_visible()
     press(page, "l")
-    expect(page.get_by_alt_text("Lanes")).to_be_visible()
+    expect(page.get_by_alt_text("Sequence")).to_be_visible()
     page.locator(".paper polyline").last.press("Enter")
     expect(page.locator(".about")).to_be_visible()
 
@@ -142,7 +142,7 @@ def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is
     assert serious_accessibility_problems(page) == []
     page.get_by_role("button", name="Figure 8").click()
     page.get_by_role("button", name="(c) 4 of 5").click()
-    expect(page.locator("h1")).to_contain_text("“x” is on 4 of 5 disks, but waits")
+    expect(page.locator("h1")).to_contain_text("“x” is on 4 of 5 disks, but is waiting")
     shown = log_on_screen(page)
     assert (shown["commit"], shown["rows"]["s5"]) == (1, {"1": 1, "2": 2})
     assert serious_accessibility_problems(page) == []

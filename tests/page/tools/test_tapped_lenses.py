@@ -37,7 +37,7 @@ def test_election_is_shown_call_by_call(browser, address):
             "ok",
             "≈ announced alfa",
         ]
-        for sentence in ("beta calls alfa: election.", "alfa answers beta: ok.", "alfa announces itself"):
+        for sentence in ("beta calls alfa: election.", "alfa replies to beta: ok.", "alfa announces itself"):
             press(page, " ")
             expect(page.locator("h1")).to_contain_text(sentence)
         expect(page.locator(".tap-message")).to_contain_text('"alfa"')
@@ -47,10 +47,10 @@ def test_requests_for_the_time_are_shown_with_their_answers(browser, address):
     with tab(browser, address) as page:
         press(page, "c")
         expect(page.locator("h1")).to_have_text("≈ alfa asks beta for the time.")
-        expect(page.locator(".tap-exchange")).to_contain_text("no answer seen")
+        expect(page.locator(".tap-exchange")).to_contain_text("no reply seen")
         assert texts(page, ".tap-askers td")[:2] == ["3", "2"]
         page.locator(".tap-requests button").last.click()
-        expect(page.locator(".tap-exchange")).to_contain_text("answer − request: +2.0 s")
+        expect(page.locator(".tap-exchange")).to_contain_text("reply − request: +2.0 s")
         expect(page.locator(".tap-message")).to_contain_text("hour")
         expect(page.locator(".tap-advice").first).not_to_be_empty()
 
@@ -69,7 +69,7 @@ def test_lost_copy_is_shown_and_texts_stay_text(browser, address):
         expect(page.locator("h1")).to_contain_text("Not seen to reach every server: 1 of 8")
         assert texts(page, "[data-server]") == ["alfa8 of 8", "beta7 of 8"]
         expect(page.locator(".tap-copies")).to_contain_text(HOSTILE)
-        page.get_by_label("only those that are missing").check()
+        page.get_by_label("missing only").check()
         expect(page.locator(".tap-copies tbody tr")).to_have_count(1)
         assert [text.split(" ", 1)[1] for text in texts(page, ".tap-copies td")] == ["lost", "client", "seen"]
 

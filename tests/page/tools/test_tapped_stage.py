@@ -68,7 +68,7 @@ def test_page_without_a_finding_has_the_counts_of_the_summary(browser, tmp_path)
     assert all(counts)
     with tab(browser, exported(events, tmp_path)) as page:
         expect(page.locator(".health")).to_have_text("0 findings")
-        expect(page.locator(".tap-findings h2")).to_have_text(f"No finding in {summary.messages} messages")
+        expect(page.locator(".tap-findings h2")).to_have_text(f"No findings in {summary.messages} messages")
         assert numbers(page.inner_text(".tap-examined p:first-child")) == counts
         expect(page.locator(".tap-examined p")).to_have_text([re.compile("^Examined"), re.compile("summary")])
 
@@ -86,16 +86,16 @@ def test_page_names_what_the_traffic_does_not_show(browser, tmp_path):
         expect(page.locator(".tap-examined p:not(.soft)")).to_have_text(
             [
                 "Examined: replies 1.",
-                re.compile("^None of these was recognised: subscriptions, publications, Lamport values, "),
-                "No message from or to: db.",
-                re.compile("^The traffic lasts less than 10 s"),
+                re.compile("^None of these was recognised: subscriptions, publications, Lamport timestamps, "),
+                "No messages to or from: db.",
+                re.compile("^The capture is shorter than 10 s"),
             ]
         )
 
 
 @pytest.mark.parametrize(
     ("locale", "title", "words"),
-    [("en", "No message seen", "does not show"), ("pt", "Nenhuma mensagem vista", "não mostra")],
+    [("en", "No messages seen", "does not show"), ("pt", "Nenhuma mensagem vista", "não mostra")],
 )
 def test_page_of_containers_that_send_nothing_gives_no_good_news(browser, tmp_path, locale, title, words):
     events = []

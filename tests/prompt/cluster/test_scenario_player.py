@@ -31,11 +31,11 @@ def test_lesson_runs_its_steps_and_then_saves_a_page_about_them(go_on, tmp_path)
     assert "Watch:" in go_on("/learn coordinator-killed")[0]
     assert go_on()[1] == ["/kill s3"]
     assert go_on()[1] == ["/restart s3"]
-    assert "Why may the new coordinator" in go_on()[0]
+    assert "Why can't the new coordinator" in go_on()[0]
     assert "Elections prefer the log" in go_on()[0]
     assert "lab-coordinator-killed.html" in go_on()[0]
     page = (tmp_path / "lab-coordinator-killed.html").read_text("utf-8")
-    for text in ("<svg", "/kill s3", "PNG", "Why may the new coordinator", "Elections prefer the log"):
+    for text in ("<svg", "/kill s3", "PNG", "Why can&#x27;t the new coordinator", "Elections prefer the log"):
         assert text in page
     assert "coordinator-killed" in go_on()[0], "the list again"
 

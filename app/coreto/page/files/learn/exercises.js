@@ -8,7 +8,7 @@ import { guide } from "./guide.js";
 const SOLVED_PREFIX = "exercise/"; // as in page/teaching/progress.py
 
 const texts = section({
-  en: { kind: "exercise", solved: "solved", start: "· begin in a terminal:", task: "Read the task:" },
+  en: { kind: "exercise", solved: "solved", start: "· start in a terminal:", task: "Read the task:" },
   pt: { kind: "exercício", solved: "resolvido", start: "· comece em um terminal:", task: "Leia a tarefa:" },
 });
 

@@ -97,7 +97,7 @@ function Promises({ time }) {
   if (!ballot) return html`<div class="promises">${voters > 0 && !enough && html`<p>${words.majority}</p><p class="strong">${examples(voters)}</p>`}${elapsed}</div>`;
   const look = (/** @type {string} */ name) => (ballot.promised.includes(name) ? "yes" : ballot.refused.includes(name) && page.state.roles[name]?.follows !== ballot.candidate ? "no" : "");
   return html`<div class="promises" data-epoch=${ballot.epoch} data-candidate=${ballot.candidate}>
-    <p>${words.promisesFor} <b class="tinted ${hueClass(ballot.epoch)}">${frameTexts().epoch(ballot.epoch)} · ${ballot.candidate}</b></p>
+    <p>${words.promisesFor} <b class="tinted ${hueClass(ballot.epoch)}">${frameTexts().epoch(ballot.epoch)}.${ballot.candidate}</b></p>
     <p class="row">${ballot.voters.map((name) => html`<span class="ballot ${look(name)}">${name}</span>`)}
       <b class="tally ${ballot.hasMajority ? "ok" : "warn"}">${frameTexts().of(ballot.promised.length, ballot.voters.length)}</b></p>${elapsed}
   </div>`;

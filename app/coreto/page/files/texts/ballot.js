@@ -5,7 +5,7 @@ import { section } from "./catalogue.js";
 /** @typedef {(letter: string) => string} Lettered */
 
 const en = {
-  vote: "Vote", toVote: "Back to the vote", toChat: "To the chat", sending: "Sending …", failed: "Your vote was not counted.",
+  vote: "Vote", toVote: "Back to the vote", toChat: "Go to chat", sending: "Sending …", failed: "Your vote was not counted.",
   change: "Tap another to change.", right: "You were right.", surprise: "The cluster did something else.",
   /** @type {Lettered} */ voted: (letter) => `You voted ${letter}.`,
   /** @type {Lettered} */ answer: (letter) => `Answer ${letter}:`,

@@ -20,7 +20,7 @@ const en = {
   /** @type {Record<string, (content: Content) => string>} */
   says: {
     request: ({ text }) => `Post “${text}”`,
-    retry: ({ text }) => `No answer? Again: post “${text}”`,
+    retry: ({ text }) => `No reply. Retry: post “${text}”`,
     confirmed: ({ text }) => `✓ “${text}” is stored`,
     failed: ({ text }) => `I can't confirm “${text}”`,
     append: (content) => `Store ${carried(content, "my noop", "the noop of epoch")}`,
@@ -36,18 +36,18 @@ const en = {
   },
   /** @type {Record<string, (name: string, about: string) => string>} */
   notes: {
-    candidate: (name, epoch) => `${name} hears no coordinator, and runs for epoch ${epoch}.`,
-    establishing: (name) => `${name} is elected. It coordinates once a majority has its noop, an empty first entry.`,
+    candidate: (name, epoch) => `${name} can't reach a coordinator and runs for epoch ${epoch}.`,
+    establishing: (name) => `${name} is elected. It takes over once a majority has its noop, an empty first entry.`,
     coordinator: (name) => `${name} is now the coordinator.`,
-    follower: (name) => `${name} has no majority, and steps down.`,
+    follower: (name) => `${name} has no majority and steps down.`,
     promised: (name, epoch) => `${name} promises epoch ${epoch}.`,
-    loyal: (name) => `${name} promises nothing: it has just heard from a coordinator.`,
+    loyal: (name) => `${name} won't promise: it has just heard from a coordinator.`,
     on_disk: (name, text) => `${name} has “${text}” on disk.`,
     in_memory: (name, text) => `${name} has “${text}” only in memory.`,
-    committed: (name, text) => `${name} counts a majority, and commits “${text}”.`,
+    committed: (name, text) => `${name} counts a majority and commits “${text}”.`,
     replaced: (name, text) => `${name} erases “${text}” to match the winner's log.`,
-    forgotten: (name, text) => `${name} loses “${text}” with its memory.`,
-    mismatch: (name, other) => `${name} lacks earlier entries, so ${other} sends again, from further back.`,
+    forgotten: (name, text) => `${name} loses “${text}”: it was only in memory.`,
+    mismatch: (name, other) => `${name} lacks earlier entries, so ${other} resends from further back.`,
     confirmed: (name, text) => `${name} sees the ✓ for “${text}”.`,
     failed: (name, text) => `${name} gets no ✓ for “${text}”.`,
     halted: (name, why) =>
@@ -55,20 +55,20 @@ const en = {
         ? `${name} stops rather than erase a committed entry.`
         : `${name} stops: a running server remembers that ${name} had stored more.`,
     held: () => "Nothing new happens: messages are waiting for you.",
-    calm: () => "Only heartbeats pass. Nobody has a reason to act.",
-    no_majority: () => "Nobody can be elected: that takes a majority of the servers, running and linked.",
+    calm: () => "Only heartbeats are sent. Nothing else happens.",
+    no_majority: () => "Nobody can be elected: a majority of the servers must be up and connected.",
   },
   /** @type {Record<string, (one: string, other: string) => string>} */
   moved: {
     deliver: (one, other) => `Delivered: ${one} → ${other}.`,
     drop: (one, other) => `Lost: ${one} → ${other}.`,
-    cut: (one, other) => `Everything between ${one} and ${other} is lost now.`,
-    heal: (one, other) => `${one} and ${other} are linked again.`,
+    cut: (one, other) => `The link between ${one} and ${other} is cut.`,
+    heal: (one, other) => `${one} and ${other} are reconnected.`,
     crash: (name) => `${name} is down. Only its disk is left.`,
-    restart: (name) => `${name} starts from its disk.`,
+    restart: (name) => `${name} restarts from disk.`,
     sync: () => "Saved.",
     write: (name) => `ana writes to ${name}.`,
-    wait: () => "Time runs.",
+    wait: () => "Time passes.",
   },
 };
 
@@ -94,18 +94,19 @@ const pt = {
     result: () => "A resposta para a ana",
   },
   notes: {
-    candidate: (name, epoch) => `O ${name} não ouve nenhum coordenador e se candidata à época ${epoch}.`,
-    establishing: (name) => `O ${name} foi eleito. Ele coordena quando a maioria tiver o seu noop, uma entrada vazia.`,
+    candidate: (name, epoch) => `O ${name} está sem coordenador e se candidata à época ${epoch}.`,
+    establishing: (name) => `O ${name} foi eleito. Ele assume quando a maioria tiver o seu noop, uma entrada vazia.`,
     coordinator: (name) => `Agora o ${name} é o coordenador.`,
     follower: (name) => `O ${name} não tem maioria e desiste.`,
     promised: (name, epoch) => `O ${name} promete a época ${epoch}.`,
-    loyal: (name) => `O ${name} não promete nada: acabou de ouvir um coordenador.`,
+    loyal: (name) => `O ${name} não promete nada: ainda tem um coordenador ativo.`,
     on_disk: (name, text) => `O ${name} tem “${text}” no disco.`,
     in_memory: (name, text) => `O ${name} tem “${text}” só na memória.`,
     committed: (name, text) => `O ${name} conta uma maioria e confirma “${text}”.`,
     replaced: (name, text) => `O ${name} apaga “${text}” para ficar igual ao vencedor.`,
     forgotten: (name, text) => `O ${name} perde “${text}” junto com a memória.`,
-    mismatch: (name, other) => `O ${name} não tem as entradas anteriores, então o ${other} reenvia desde mais atrás.`,
+    mismatch: (name, other) =>
+      `O ${name} não tem as entradas anteriores, então o ${other} reenvia de um ponto anterior.`,
     confirmed: (name, text) => `A ${name} vê o ✓ de “${text}”.`,
     failed: (name, text) => `A ${name} fica sem o ✓ de “${text}”.`,
     halted: (name, why) =>
@@ -119,10 +120,10 @@ const pt = {
   moved: {
     deliver: (one, other) => `Entregue: ${one} → ${other}.`,
     drop: (one, other) => `Perdida: ${one} → ${other}.`,
-    cut: (one, other) => `Agora tudo se perde entre o ${one} e o ${other}.`,
+    cut: (one, other) => `A ligação entre o ${one} e o ${other} foi cortada.`,
     heal: (one, other) => `O ${one} e o ${other} estão conectados de novo.`,
     crash: (name) => `O ${name} caiu. Só resta o disco.`,
-    restart: (name) => `O ${name} recomeça a partir do disco.`,
+    restart: (name) => `O ${name} reinicia a partir do disco.`,
     sync: () => "Gravado.",
     write: (name) => `A ana escreve para o ${name}.`,
     wait: () => "O tempo avança.",

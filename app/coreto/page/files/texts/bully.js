@@ -4,11 +4,11 @@ import { listOf, section } from "./catalogue.js";
 
 const en = {
   bully: "Bully",
-  majority: "By majority, as in Coreto",
+  majority: "Majority vote (Coreto)",
   leave: "Our cluster",
   headline: (/** @type {string[]} */ bullies, /** @type {string[]} */ elected) =>
     `Bully has ${["no coordinator", "one coordinator", "two coordinators", "three coordinators"][bullies.length]}` +
-    `${bullies.length ? `: ${listOf(bullies)}` : ""}. By majority, ${elected[0] ?? "nobody"} coordinates.`,
+    `${bullies.length ? `: ${listOf(bullies)}` : ""}. A majority vote elects ${elected[0] ?? "nobody"}.`,
   reaches: "reaches",
   majorityRule: "The highest rank that reaches 2 of 3 servers wins.",
   coordinates: "coordinator",
@@ -21,15 +21,15 @@ const en = {
   wins: (/** @type {string} */ name) => `no OK: ${name} wins`,
   /** @type {Record<string, (step: import("../model/bully.js").Step) => string>} */
   steps: {
-    ELECTION: ({ source, target }) => `${source} asks ${target}, a higher rank, whether it is alive.`,
-    OK: ({ source, target }) => `${source} answers ${target} with OK, and takes the election over.`,
+    ELECTION: ({ source, target }) => `${source} asks the higher-ranked ${target} whether it is alive.`,
+    OK: ({ source, target }) => `${source} replies OK to ${target} and takes over the election.`,
     COORDINATOR: ({ source, target }) => `${source} announces itself, and ${target} follows it.`,
-    wins: ({ source }) => `No higher rank has answered ${source}, so it wins.`,
+    wins: ({ source }) => `No higher rank replied to ${source}, so it wins.`,
     lost: ({ source, target, kind }) => `${source} sends ${kind} to ${target}, but it does not arrive.`,
   },
   lost: "lost",
   quiet: "No message is sent.",
-  moves: { kill: "kill", restart: "restart", cut: "cut off", call: "call election", heal: "Repair", undo: "Undo" },
+  moves: { kill: "kill", restart: "restart", cut: "cut off", call: "call election", heal: "Heal", undo: "Undo" },
 };
 
 /** @type {typeof en} */
@@ -52,7 +52,7 @@ const pt = {
   wins: (name) => `nenhum OK: ${name} ganha`,
   steps: {
     ELECTION: ({ source, target }) => `${source} pergunta ao ${target}, de rank maior, se ele está vivo.`,
-    OK: ({ source, target }) => `${source} responde OK ao ${target}, e assume a eleição.`,
+    OK: ({ source, target }) => `${source} responde OK ao ${target} e assume a eleição.`,
     COORDINATOR: ({ source, target }) => `${source} se anuncia, e ${target} passa a segui-lo.`,
     wins: ({ source }) => `Nenhum rank maior respondeu ao ${source}, então ele ganha.`,
     lost: ({ source, target, kind }) => `${source} envia ${kind} ao ${target}, mas a mensagem não chega.`,
@@ -60,7 +60,7 @@ const pt = {
   lost: "perdida",
   quiet: "Nenhuma mensagem é enviada.",
   moves: {
-    kill: "matar",
+    kill: "derrubar",
     restart: "reiniciar",
     cut: "isolar",
     call: "abrir eleição",

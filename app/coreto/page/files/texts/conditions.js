@@ -11,7 +11,7 @@ const en = {
   refused: "No majority",
   unsent: "No broker",
   misrouted: "Broker cut off",
-  silent: "No answer",
+  silent: "No response",
   over: "Finished",
   violated: "Rule broken",
 };

@@ -3,14 +3,14 @@
 const en = {
   node: "Node",
   down: "down",
-  disk: "on its disk",
+  disk: "on disk",
   timers: "timers",
   step: (/** @type {number} */ number, /** @type {number} */ count) => `Step ${number} of ${count}`,
   cause: (/** @type {number} */ number) => `caused by step ${number}`,
-  repeats: "part of the round that repeats",
+  repeats: "part of the repeating cycle",
   previous: "Previous",
   next: "Next",
-  help: "To repeat the run:",
+  help: "To reproduce this run:",
 };
 
 /** @type {typeof en} */

@@ -7,27 +7,27 @@ const en = {
   protectShort: "Protect",
   protectHelp: "Only you can then write under this name and read its direct messages. This device keeps a code for it.",
   unprotected: "Without protection, anybody can use your name and read your direct messages.",
-  code: "Code of this name",
+  code: "Code for this name",
   whereIsCode:
     "The code was shown when you protected the name: look in your notes, in your password manager, or on another device under Menu → My name.",
-  keepIt: "Keep this code: it gets your name back at a new address, or on another device.",
+  keepIt: "Keep this code: you need it to use your name at a new address or on another device.",
   earlierMessages: "For your earlier private messages, see Menu → My name.",
   hideCode: "Hide the code",
   copy: "Copy",
   copied: "Copied",
   save: "Save as a password",
   notOffered: "If the browser did not offer to save it, copy it.",
-  ask: "I have no code: ask the teacher",
+  ask: "No code? Ask the teacher",
   showDigits: "Show the teacher these digits, and keep this page open.",
   expired: "Your request has expired: ask again.",
   isAdmitted:
-    "The teacher has admitted this device without your earlier private messages. To get them, enter your earlier code, or let the teacher compare digits.",
+    "The teacher has admitted this device without your earlier private messages. To get them, enter your earlier code, or ask the teacher to verify your digits.",
   earlierCode: "Earlier code",
   /** @param {number} count */
-  waiting: (count) => `Requests for names: ${count}`,
-  admitHelp: "Admitted students get no earlier private messages, and an earlier code takes the name back.",
+  waiting: (count) => `Name requests: ${count}`,
+  admitHelp: "Admitted students can't see earlier private messages, and an earlier code can reclaim the name.",
   /** @param {number} count */
-  admit: (count) => `Admit all that nobody contests (${count})`,
+  admit: (count) => `Admit all uncontested (${count})`,
   confirmHelp: "Confirm only if the person's screen shows the same digits: the name then keeps all its messages.",
   confirm: "Confirm",
   contested: "contested",
@@ -38,31 +38,31 @@ const en = {
   sendAnyway: "Send anyway",
   /** @param {string} user */
   didThat: (user) => `${user} did that.`,
-  isProtected: "Your name is protected. To use it on another device, enter the name there, and then its code.",
+  isProtected: "Your name is protected. To use it on another device, enter your name and code there.",
   ofTeacher:
-    "Your name is protected, and needs no code on this machine. For another device, get a new code under “Protected names”.",
+    "Your name is protected and needs no code on this machine. For another device, get a new code under “Protected names”.",
   show: "Show the code",
   projector: "Turn off the projector first: anybody who sees the code can use the name.",
-  forgets: "This device will forget the code of your name. Note it down, so that you can come back.",
+  forgets: "This device will forget your name's code. Write it down so you can log in again.",
   renew: "New code",
   free: "Free",
   freeAll: "Free all students' names",
   none: "Nobody has protected a name.",
   /** @param {string} user */
-  reallyRenew: (user) => `Replace the code of ${user}? The old one stops working on every device.`,
+  reallyRenew: (user) => `Replace ${user}'s code? The old one stops working on every device.`,
   /** @param {string} user */
-  renewed: (user) => `${user} has a new code. Show it to nobody else.`,
+  renewed: (user) => `${user} has a new code. Don't show it to anyone else.`,
   /** @param {string} user */
   reallyFree: (user) => `Free the name ${user}? Anybody can then take it, but without its private messages.`,
   reallyFreeAll:
-    "Free all names but yours? Everybody logs in again. Students who have lost their codes lose their private messages.",
+    "Free all names but yours? Everyone must log in again. Students who have lost their codes lose their private messages.",
   beforeInvitation: "Protect your name first, so that nobody in the class can write as you.",
   notNow: "Invite without protecting",
   teacher: "teacher",
   private: "Private: only the two of you can read new messages",
   /** @param {string} user */
   open: (user) => `Not private: the name ${user} is not protected`,
-  halfOpen: "What you send is private. Answers are not, until you protect your name",
+  halfOpen: "What you send is private. Replies are not, until you protect your name",
   muteAuthor: "Mute the author of this message",
   /** @param {string} user */
   unmuteAuthor: (user) => `Unmute the machine that wrote as ${user}`,
@@ -97,7 +97,7 @@ const pt = {
   earlierCode: "Código anterior",
   waiting: (count) => `Pedidos de nome: ${count}`,
   admitHelp: "Quem é admitido não recebe as mensagens privadas anteriores, e um código anterior recupera o nome.",
-  admit: (count) => `Admitir todos os que ninguém contesta (${count})`,
+  admit: (count) => `Admitir todos os não contestados (${count})`,
   confirmHelp: "Confirme só se a tela da pessoa mostrar os mesmos dígitos: assim o nome fica com todas as mensagens.",
   confirm: "Confirmar",
   contested: "contestado",
@@ -130,7 +130,7 @@ const pt = {
   unmuteAuthor: (user) => `Deixar escrever a máquina que usou o nome ${user}`,
   machineMuted: (machine, user) =>
     `Ninguém em ${machine} pode escrever agora. ${user} ainda pode escrever de outras máquinas.`,
-  affected: (users) => `Isso também atinge: ${users}.`,
+  affected: (users) => `Isso também afeta: ${users}.`,
 };
 
 export const nameTexts = section({ en, pt });

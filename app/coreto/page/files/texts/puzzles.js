@@ -11,16 +11,16 @@ const en = {
   solved: "solved",
   loading: "The servers are starting …",
   leave: "Leave",
-  ruleOff: "A rule is off, so now:",
+  ruleOff: "With one rule off:",
   ruleOn: "Rule on",
   goal: "Your goal",
   hint: "Hint",
-  otherHint: "Other hint",
+  otherHint: "Next hint",
   solution: "Solution",
   stop: "Stop",
   undo: "Undo",
-  again: "Start again",
-  how: "Click a message to deliver it, or its ✕ to lose it. Time stands still until you let it run.",
+  again: "Start over",
+  how: "Click a message to deliver it, or its ✕ to drop it. Time stands still until you advance it.",
   count: (/** @type {number} */ count, /** @type {number} */ most) => `moves: ${count} of ${most}`,
   client: "client",
   empty: "empty",
@@ -29,21 +29,21 @@ const en = {
   /** @type {Record<string, string>} */
   moves: {
     deliver: "deliver",
-    drop: "lose",
+    drop: "drop",
     cut: "✂ cut",
     heal: "reconnect",
     crash: "kill",
     restart: "restart",
     sync: "save to disk",
     write: "write to",
-    wait: "Let time run",
+    wait: "Advance time",
   },
   won: "You broke it!",
   watched: "That is how it breaks.",
   /** @type {Record<Harm["kind"], (harm: Harm) => string>} */
   harms: {
-    twice: ({ text }) => `ana wrote “${text}” once, and the chat shows it twice.`,
-    gone: ({ text, name }) => `ana has a ✓ for “${text}”, but the chat of the new coordinator ${name} lacks it.`,
+    twice: ({ text }) => `ana wrote “${text}” once, but the chat shows it twice.`,
+    gone: ({ text, name }) => `ana has a ✓ for “${text}”, but the new coordinator, ${name}, doesn't have it.`,
     histories: ({ text, name, other }) => `Two histories: ${other} shows “${text}”, and ${name} goes on without it.`,
     halted: ({ text, name, other }) =>
       `${name} won without “${text}”, which has a ✓. Told to erase it, ${other} stops.`,
@@ -56,32 +56,32 @@ const en = {
   nothingHappens: "none of that happens.",
   /** @type {(source: string, target: string, text: string) => string} */
   sends: (source, target, text) => `${source} → ${target}: “${text}”.`,
-  playOn: "Play on with the rule",
-  tryAgain: "Try to do the same harm now. Make your own moves, or watch the rest of your game.",
+  playOn: "Continue with the rule",
+  tryAgain: "Try to break it the same way now. Make your own moves, or watch the rest of your game.",
   watchRest: "Rest of my game",
   switchOff: "Rule off again",
   /** @type {(text: string, name: string) => string} */
-  survives: (text, name) => `“${text}” has its ✓, and the coordinator ${name} shows it, once.`,
+  survives: (text, name) => `“${text}” has its ✓, and the coordinator ${name} shows it exactly once.`,
   unconfirmed: "ana has no ✓, so nothing was promised to her.",
   /** @type {Record<string, (name: string, text: string) => string>} */
   outlooks: {
     safe: (_name, text) =>
-      `You cannot lose “${text}” any more: whoever wins an election will have it. Undo, or start again.`,
+      `You cannot lose “${text}” any more: whoever wins an election will have it. Undo, or start over.`,
     erased: (_name, text) =>
-      `“${text}” is gone, but it never had a ✓, so that is no harm. Undo, or write another message.`,
-    outdated: (name, text) => `${name} lacks “${text}”, but that is no harm: its epoch is over, and it will catch up.`,
+      `“${text}” is gone, but it never had a ✓, so that's allowed. Undo, or write another message.`,
+    outdated: (name, text) => `${name} lacks “${text}”, but that's harmless: its epoch is over, and it will catch up.`,
   },
-  allSolved: "You have solved them all, and seen why a ✓ needs each of these rules.",
-  termsTitle: "Words on the board",
+  allSolved: "You have solved them all and seen why a ✓ needs each of these rules.",
+  termsTitle: "Glossary",
   terms: [
     ["log", "a server's list of entries. Its chat shows the committed ones."],
     [
       "committed",
-      "final: no election can erase it. A majority of the disks must have it, and also the noop of the present coordinator.",
+      "final: no election can erase it. A majority of the disks must have it, along with the current coordinator's noop.",
     ],
     [
       "epoch",
-      "one candidate's term, with its own colour. If two use the same number, the name decides: 2.s3 is newer than 2.s2.",
+      "one candidate's term, with its own colour. If two use the same number, the name breaks the tie: 2.s3 is newer than 2.s2.",
     ],
     ["noop", "the empty entry that begins an epoch."],
     ["rank", "priority in elections: s3, s2, s1."],
@@ -117,7 +117,7 @@ const pt = {
     drop: "perder",
     cut: "✂ cortar",
     heal: "religar",
-    crash: "matar",
+    crash: "derrubar",
     restart: "reiniciar",
     sync: "gravar no disco",
     write: "enviar ao",
@@ -150,12 +150,12 @@ const pt = {
     safe: (_name, text) =>
       `Não dá mais para perder “${text}”: quem ganhar uma eleição terá a mensagem. Desfaça, ou recomece.`,
     erased: (_name, text) =>
-      `“${text}” sumiu, mas nunca teve ✓, então não há estrago. Desfaça, ou envie outra mensagem.`,
+      `“${text}” sumiu, mas nunca teve ✓, então isso é permitido. Desfaça, ou envie outra mensagem.`,
     outdated: (name, text) =>
-      `O ${name} não tem “${text}”, mas isso não é estrago: a época dele passou, e ele vai se atualizar.`,
+      `O ${name} não tem “${text}”, mas não há problema: a época dele passou, e ele vai se atualizar.`,
   },
-  allSolved: "Você resolveu todos, e viu por que um ✓ depende de cada uma dessas regras.",
-  termsTitle: "Termos do tabuleiro",
+  allSolved: "Você resolveu todos e viu por que um ✓ depende de cada uma dessas regras.",
+  termsTitle: "Glossário",
   terms: [
     ["log", "a lista de entradas do servidor. O chat mostra as confirmadas."],
     [

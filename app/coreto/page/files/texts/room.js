@@ -4,7 +4,7 @@ import { section } from "./catalogue.js";
 
 const en = {
   address: "This computer's address",
-  open: "Let terminals and servers in",
+  open: "Allow terminals and servers",
   risk: "Anybody on this network can then connect.",
   terminal: "In a terminal:",
   servers: "For a server, type /invite server at the prompt.",
@@ -15,7 +15,7 @@ const en = {
   },
   /** @param {string} names */
   awaited: (names) =>
-    `Waiting for ${names}: nobody can write until a majority of the voters runs. Start their servers again.`,
+    `Waiting for ${names}: nobody can write until a majority of the voters is up. Restart those servers.`,
 };
 
 /** @type {typeof en} */
@@ -31,7 +31,7 @@ const pt = {
     macos: "Neste Mac, confira o firewall e a permissão de Rede Local do terminal: rode “coreto doctor”.",
   },
   awaited: (names) =>
-    `Esperando ${names}: ninguém consegue escrever até a maioria dos votantes estar rodando. Inicie de novo os servidores deles.`,
+    `Esperando ${names}: ninguém consegue escrever até a maioria dos votantes estar rodando. Reinicie esses servidores.`,
 };
 
 export const roomTexts = section({ en, pt });

@@ -3,7 +3,7 @@
 import { section } from "./catalogue.js";
 
 const en = {
-  title: "Real sockets in slow motion, apart from the chat. Read from the top down.",
+  title: "Real sockets in slow motion, separate from the chat. Read top to bottom.",
   events: "What happened, in order",
   reference: "reference",
   /** @type {Record<string, (text: string, who: string) => string>} */
@@ -13,7 +13,7 @@ const en = {
     queued: (text) => `${text} waits: the server still owes a reply`,
     lost: (text) => `${text} is lost`,
     reopened: (_text, who) => `${who} opens a new socket`,
-    repeated: (id) => `id=${id} is known: not saved again`,
+    repeated: (id) => `id=${id} already seen: not saved again`,
     subscription: (topic) => `subscribe ${topic}`,
     joining: (topic) => `calls subscribe("${topic}")`,
     joined: () => "subscription arrives",
@@ -22,7 +22,7 @@ const en = {
     heartbeat: () => "heartbeat",
     beating: () => "more heartbeats",
     killed: (_text, who) => `✕ ${who} dies`,
-    waited: (seconds) => `${seconds} s pass`,
+    waited: (seconds) => `${seconds} s later`,
   },
   /** @type {Record<string, string>} */
   holdings: { saved: "saved:", listed: "knows:", got: "received:" },
@@ -31,14 +31,14 @@ const en = {
   moves: {
     request: ([, , ...text]) => `send ${text.join(" ")}`,
     reply: () => "reply",
-    lose: () => "reply, and lose it",
+    lose: () => "drop the reply",
     reopen: () => "new socket",
     subscribe: ([, topic]) => `subscribe ${topic}`,
     join: ([, topic]) => `subscribe ${topic}, slowly`,
     leave: () => "disconnect",
     publish: ([, topic, ...text]) => `publish ${topic}: ${text.join(" ")}`,
     heartbeat: () => "heartbeat",
-    kill: () => "die",
+    kill: () => "kill",
     wait: ([seconds]) => `wait ${seconds} s`,
     list: () => "ask for the list",
   },
@@ -49,10 +49,10 @@ const en = {
     got: (name) => `Messages that ${name} received`,
     saved: (name) => `Messages that ${name} saved`,
     blocked: (name) => `Sends that failed at ${name}`,
-    lost: (name) => `Lost messages of ${name}`,
+    lost: (name) => `Lost messages from ${name}`,
     readable: (name) => `Texts that reached ${name} unchanged`,
     topics: (name) => `Topics that ${name} used`,
-    listed: (name) => `Servers on the list of ${name}`,
+    listed: (name) => `Servers on ${name}'s list`,
   },
   /** @type {(what: string, count: number, wanted: string) => string} */
   instead: (what, count, wanted) => `${what}: ${count}, instead of ${wanted}.`,
@@ -62,8 +62,8 @@ const en = {
     reused: (request) => `“${request}” was sent again after its OK, and was dropped: a new message needs a new id.`,
   },
   heads: { text: "text", map: "map", number: "number" },
-  legend: "Bytes in hexadecimal. Blue says what follows: “map 2” is 2 fields, “text 7” is 7 bytes.",
-  own: "Type your own message, and see its bytes",
+  legend: "Bytes in hexadecimal. Blue marks type and size: “map 2” is 2 fields, “text 7” is 7 bytes.",
+  own: "Type your own message to see its bytes",
   send: "Send",
 };
 
@@ -86,7 +86,7 @@ const pt = {
     dropped: (text) => `✕ “${text}” é descartada: sem assinante`,
     heartbeat: () => "heartbeat",
     beating: () => "mais heartbeats",
-    killed: (_text, who) => `✕ ${who} morre`,
+    killed: (_text, who) => `✕ ${who} cai`,
     waited: (seconds) => `passam ${seconds} s`,
   },
   holdings: { saved: "gravou:", listed: "conhece:", got: "recebeu:" },
@@ -101,7 +101,7 @@ const pt = {
     leave: () => "desconectar",
     publish: ([, topic, ...text]) => `publicar ${topic}: ${text.join(" ")}`,
     heartbeat: () => "heartbeat",
-    kill: () => "morrer",
+    kill: () => "derrubar",
     wait: ([seconds]) => `esperar ${seconds} s`,
     list: () => "pedir a lista",
   },
