@@ -121,6 +121,19 @@ def test_bug_that_needs_the_idle_time_is_still_found(start, timer, message, chec
     assert task_search(source, task_with({"nodes": 3}, FINAL_READ, check_end=check_end)).test_seed(1, 3)
 
 
+def election_timeout(shortest):
+    return f"self.set_timer(1, random.uniform({shortest}, 0.4))"
+
+
+@pytest.mark.parametrize(
+    ("message", "is_skipped"),
+    [(election_timeout(0.25), True), (election_timeout(0.099), False), ("random.random()", False)],
+)
+def test_idle_time_is_skipped_only_if_no_random_draw_could_end_it(message, is_skipped):
+    source = node("self.id == 1 and self.on_timer(0)", message=message, timer=HEARTBEAT)
+    assert bool(first_run(source, task_with(requests=FINAL_READ), skips_idling=True).skipped_steps) == is_skipped
+
+
 def test_nodes_that_only_seem_idle_get_their_whole_ten_seconds():
     source = node(HEARTBEAT, "assert self.count", timer=f"self.count |= random.random() < 0.06; {HEARTBEAT}")
     assert task_search(source, task_with({"nodes": 2}, FINAL_READ)).test_level(1, range(10)) is None

@@ -4,22 +4,26 @@ The nodes are *idle* once the faults are over and, for longer than their longest
 disk, reported anything or sent a new kind of message. Their timers and messages are then postponed until the next
 request. A node could only notice by reading its clock, so nothing is skipped once any node has done that.
 
-Idle nodes may still be making random choices, so this is a heuristic. `search` therefore confirms each failure without
-it, and always runs some seeds in full.
+Nodes that make random choices are not idle, because a rare draw may still change something. The exception is a random
+timeout that is always reset long before it expires, as in Raft. That is judged from the delays seen so far, so this is
+a heuristic. `search` therefore confirms each failure without it, and always runs some seeds in full.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from heapq import heapify
+from typing import NamedTuple
 
 from coreto.exercises.engine.flood import TICK_SECONDS
-from coreto.exercises.trace import Report, Send, Step
+from coreto.exercises.trace import Report, Send, SetTimer, Step
 from coreto.simulator.virtual_time import Scheduler
 
 IDLE_SECONDS_MIN = 0.5
 STEPS_PER_TICK_MIN = 4
 """With less traffic, simulating a tick is cheaper than comparing the nodes' states."""
+TIMEOUT_MARGIN = 2.5
+"""A random timeout counts as safe if its shortest delay is at least this many times the interval between its resets."""
 
 
 class PausableScheduler(Scheduler):
@@ -40,6 +44,12 @@ class PausableScheduler(Scheduler):
         return True
 
 
+class _TimerHistory(NamedTuple):
+    last_set: float
+    shortest: float
+    is_random: bool
+
+
 class IdleDetector:
     """`read_states` returns a comparable state for each node, or None for a node whose state is unknown."""
 
@@ -47,6 +57,7 @@ class IdleDetector:
         self._read_states = read_states
         self._states: list[object] | None = None
         self._messages: set[tuple[int, int, bytes]] = set()
+        self._timers: dict[tuple[int, str], _TimerHistory] = {}
         self._step_counts: list[int] = []
         """For each tick since the last change."""
 
@@ -58,7 +69,9 @@ class IdleDetector:
         seconds = len(self._step_counts) * TICK_SECONDS
         return seconds >= IDLE_SECONDS_MIN and seconds > longest_timer
 
-    def observe_tick(self, steps: list[Step]) -> None:
+    def observe_tick(self, steps: list[Step], random_step_count: int) -> None:
+        """`random_step_count` is how many of the steps drew a random number."""
+        safe_steps = set()
         message_count = len(self._messages)
         has_outside_contact = False
         for step in steps:
@@ -66,9 +79,11 @@ class IdleDetector:
             for action in step.actions:
                 if type(action) is Send:
                     self._messages.add((step.node, action.receiver, action.packed))
+                elif type(action) is SetTimer and self._note_timer(step, action):
+                    safe_steps.add(step)
                 elif type(action) is Report:
                     has_outside_contact = True
-        if has_outside_contact or len(steps) < STEPS_PER_TICK_MIN:
+        if has_outside_contact or random_step_count > len(safe_steps) or len(steps) < STEPS_PER_TICK_MIN:
             self._states, self._step_counts = None, []
             return
         previous_states, self._states = self._states, self._read_states()
@@ -76,3 +91,12 @@ class IdleDetector:
             self._step_counts.append(len(steps))
         else:
             self._step_counts = []
+
+    def _note_timer(self, step: Step, timer: SetTimer) -> bool:
+        """Return whether the step resets a random timeout that was far from expiring."""
+        key = step.node, timer.name
+        before = self._timers.get(key) or _TimerHistory(step.time, timer.seconds, is_random=False)
+        shortest = min(before.shortest, timer.seconds)
+        is_random = before.is_random or timer.seconds != before.shortest
+        self._timers[key] = _TimerHistory(step.time, shortest, is_random)
+        return is_random and shortest >= TIMEOUT_MARGIN * (step.time - before.last_set)

@@ -192,12 +192,13 @@ class _Simulation:
         if detector.is_idle(self.longest_timer):
             node_actions = {self.network.deliver, *(host.fire for host in self._hosts.values())}
             is_skipped = self._pausable.postpone(node_actions, TICK_SECONDS)
-        step_count = len(self.steps)
+        generator = self.solution.generator
+        step_count, used_seed_count = len(self.steps), generator.used_seed_count
         self._tick()
         if is_skipped and len(self.steps) == step_count:
             self.skipped_steps += detector.steps_per_tick
         else:
-            detector.observe_tick(self.steps[step_count:])
+            detector.observe_tick(self.steps[step_count:], generator.used_seed_count - used_seed_count)
 
     def _tick(self) -> None:
         self.scheduler.run_until(self.scheduler.now + TICK_SECONDS)

@@ -19,6 +19,8 @@ class LazyRandom(random.Random):
     """Produces the same numbers after `seed_later` as after `seed`."""
 
     _waiting_seed: int | None = None
+    used_seed_count = 0
+    """How many handler calls have drawn a number."""
 
     def seed_later(self, seed: int) -> None:
         self._waiting_seed = seed
@@ -46,6 +48,7 @@ class LazyRandom(random.Random):
 
     def _apply_waiting_seed(self) -> None:
         if self._waiting_seed is not None:
+            self.used_seed_count += 1
             seed, self._waiting_seed = self._waiting_seed, None
             super(random.Random, self).seed(seed)  # skips the type checks of `Random.seed`
 
