@@ -91,7 +91,7 @@ def test_limit_on_work_is_met_at_the_same_seed_however_slow_the_handlers_are():
         seeds = []
         with (
             WorkerPool(Path("mine.py"), source, limits=Limits(total_steps=200)) as pool,
-            pytest.raises(FailureError, match="after 200 calls"),
+            pytest.raises(FailureError, match="after 200 handler calls"),
         ):
             pool.test_level(1, range(200), seeds.append)
         return seeds[-1]
