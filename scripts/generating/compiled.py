@@ -1,9 +1,10 @@
-"""Compiles the machines, the wire and the simulator into C extensions, in a copy: thousands of seeds cost hours.
+"""Compiles a copy of the state machines, wire code and simulator into C extensions, because running thousands of seeds
+takes hours.
 
-Theory of operation. mypyc compiles whole modules, but knows no class with keywords in its head, as every
-`msgspec.Struct` has, and few below a built-in type. So a module with such classes becomes two in the copy: the
-module as it is, interpreted under another name, from which only those classes are taken; and the module without
-them, which is compiled. Native classes cannot be patched, so tests and mutants go on with app/, which is not touched.
+mypyc compiles whole modules, but it supports neither class keyword arguments, which every `msgspec.Struct` has, nor
+most subclasses of built-in types. A module with such classes is therefore split in two: the original, interpreted under
+another name, supplies only those classes, and the rest is compiled. Native classes cannot be patched, so tests and
+mutants keep using app/, which is left untouched.
 """
 
 from __future__ import annotations

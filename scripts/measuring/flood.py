@@ -1,4 +1,4 @@
-"""Publishes as fast as the cluster accepts it: one DEALER with many open requests, in a thread."""
+"""Publishes as fast as the cluster allows: one DEALER with many outstanding requests, in a thread."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Draws curves as self-contained SVG, without scripts, style sheets and fonts."""
+"""Draws curves as self-contained SVG, without scripts, style sheets or fonts."""
 
 from __future__ import annotations
 

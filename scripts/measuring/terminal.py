@@ -1,4 +1,4 @@
-"""Runs Coreto in a pseudo terminal, and times how long a text takes to appear there."""
+"""Runs Coreto in a pseudo terminal, and times how long a string takes to appear there."""
 
 from __future__ import annotations
 

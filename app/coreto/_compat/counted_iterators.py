@@ -1,4 +1,4 @@
-"""`exercises.counted_iterators` of 0.6.0: iterators that count their items, for `loop_guard`."""
+"""`exercises.counted_iterators` from 0.6.0: iterators that count their items, for `loop_guard`."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def counted_if_long_range(value: object, count_item: CountItem) -> object:
 
 
 class LongRange(Sequence[int]):
-    """A range that counts while it is iterated. `in` and `random.choice` stay as quick as on a plain range."""
+    """A range that counts its iterations. `in` and `random.choice` are as fast as on a plain range."""
 
     __slots__ = ("_count_item", "_numbers")
 

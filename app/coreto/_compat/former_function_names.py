@@ -1,7 +1,7 @@
-"""The functions of `core` to which a teacher's lesson may link by a name that an earlier release had.
+"""Old names of `core` functions, which teachers' lessons may still link to.
 
-Public functions of a module are in `former_names`. This table adds methods and private functions, which only lessons
-need. A function that was merged into another leads to that one.
+Public module-level functions are in `former_names`. This table adds methods and private functions, which only lessons
+need. A function that was merged into another resolves to that one.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The files that `coreto guide --save` wrote in earlier releases, when the manual had another layout.
+"""The files that `coreto guide --save` wrote in earlier releases, when the manual had a different layout.
 
-Links and scripts still name them, so each is written beside today's pages: a copy of the page that it became, or a
-note that says where its subject is now.
+Links and scripts still refer to them, so each is written alongside the current pages, either as a copy of its
+replacement or as a note pointing to the new location.
 """
 
 from __future__ import annotations

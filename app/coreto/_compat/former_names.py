@@ -1,6 +1,6 @@
-"""The classes and functions of earlier releases that have another name today, or are in another module.
+"""Classes and functions that have been renamed or moved since an earlier release.
 
-`coreto.moved_modules` leads here, so this module offers all of its names.
+`coreto.moved_modules` is an alias of this module, so all of its names are exported here.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The index that the finder reads at every start: which modules have moved, and which have lost a name."""
+"""The index that the finder loads at startup: modules that have moved, and modules with renamed or moved members."""
 
 from __future__ import annotations
 

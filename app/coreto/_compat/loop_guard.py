@@ -1,4 +1,4 @@
-"""`exercises.loop_guard` of 0.6.0, which counts the turns of loops. Coreto itself uses `workers.limits`."""
+"""`exercises.loop_guard` from 0.6.0, which counts loop iterations. Coreto itself uses `workers.limits`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`exercises.variables.shared_variables` of 0.6.0. Coreto itself uses `student_code.shared_state`."""
+"""`exercises.variables.shared_variables` from 0.6.0. Coreto itself uses `student_code.shared_state`."""
 
 from __future__ import annotations
 

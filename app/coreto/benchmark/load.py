@@ -1,7 +1,7 @@
-"""Sends the requests of one run of the benchmark, and measures their rate and latency. `run_job` is the entry point.
+"""Sends the requests for one benchmark run, and measures their rate and latency. `run_job` is the entry point.
 
 There are three workloads: publishing, *fan-out* (publishing to many subscribers), and reading the history. `runs`
-starts each in a process of its own, which receives a `Job` and prints a `Sample`. A result is valid only if every
+starts each in a separate process, which receives a `Job` and prints a `Sample`. A result is valid only if every
 acknowledged message is in the log exactly once; otherwise it is *void*.
 
 By default the loop is closed: a client sends its next request when one of its requests is answered. Its *window* is the

@@ -1,8 +1,8 @@
 """Runs every case of a benchmark several times, in random order.
 
 A benchmark measures one kind of *work*, such as publishing. A *case* is one combination of its parameters, such as 8
-clients with a *window* of 64 outstanding requests each. The order is random so that a slow minute of the computer does
-not spoil just one case. A run whose result is invalid is *void*, and its field `void` says why.
+clients with a *window* of 64 outstanding requests each. The order is random so that a temporary slowdown of the machine
+does not skew just one case. A run whose result is invalid is *void*, and its `void` field says why.
 
 After `measure` and its helpers, the file has four parts: starting a cluster, recording how busy the computer was, the
 measurements that need a cluster of their own (startup, memory, failover), and the output as JSON, CSV or SVG.
@@ -337,7 +337,7 @@ class MachineState(msgspec.Struct, frozen=True):
 
 
 class MachineWatch:
-    """Measures the disk before a run, and the use of the processors from then until `state` is called.
+    """Measures the disk before a run, and CPU usage from then until `state` is called.
 
     These values are saved with each result, so that a reader can tell a slow cluster from a busy computer.
     """

@@ -1,4 +1,4 @@
-"""Types of command line arguments.
+"""Command-line argument types.
 
 Each function returns the value, or raises an error that explains the right format.
 """

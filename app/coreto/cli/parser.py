@@ -67,7 +67,7 @@ class _TopLevelParser(_Parser):
 
 
 class _Version(argparse.Action):
-    """Prints the version. Git is asked for the commit only then."""
+    """Prints the version. The Git commit is only looked up when this runs."""
 
     def __call__(self, parser: argparse.ArgumentParser, *_parsed: object, **_named: object) -> None:
         from coreto.cli.about.version import version_lines

@@ -1,11 +1,11 @@
-"""Settings from the environment and from a file. For example, the flag `--base-port` can also be set as
+"""Settings from the environment and from a file. For example, the `--base-port` flag can also be set as
 CORETO_BASE_PORT, or as `base-port` in coreto.toml.
 
 A flag overrides the environment, and the environment overrides the file (architecture.md §9). In the file, a table such
 as `[bench]` holds the settings of one command, and overrides those above the tables.
 
 `apply_settings` runs before argparse parses, and makes each setting the default of its flag. A setting is read lazily
-(`Source.read`), so that a bad value is no error if something overrides it.
+(`Source.read`), so that a bad value is not an error if something overrides it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Handles two problems of Windows consoles.
+"""Works around two problems with Windows consoles.
 
 If a console was opened only for this program, it closes as soon as the program exits. Some consoles ignore escape
 sequences.

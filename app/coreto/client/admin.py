@@ -1,6 +1,6 @@
 """Two commands for operators, in `coreto admin` and at the prompt: ask for an election, and announce a coordinator.
 
-Both come from the admin tool of the course, so the servers may also be those that students have written.
+Both come from the course's admin tool, so they may also be used on students' servers.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Coordinator(NamedTuple):
 
 
 class ElectionOutcome(NamedTuple):
-    """The replies to a request for an election, and the coordinator before and after it; None if there was none."""
+    """The replies to an election request, and the coordinator before and after it; None if there was none."""
 
     answers: Sequence[ServerAnswer]
     before: Coordinator | None

@@ -1,6 +1,6 @@
-"""Checks the arguments that a program gives to the library.
+"""Validates the arguments passed to the library.
 
-A bad one raises an `ArgumentError` that names the argument to change. The parameter `argument` is that name.
+An invalid argument raises an `ArgumentError` that names it. The `argument` parameter supplies that name.
 """
 
 from __future__ import annotations

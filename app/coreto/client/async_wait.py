@@ -1,4 +1,4 @@
-"""Lets a task of asyncio wait for ZeroMQ sockets, without a thread of its own.
+"""Lets an asyncio task wait for ZeroMQ sockets without a dedicated thread.
 
 A ZeroMQ socket has a file descriptor that becomes readable when something has happened since the socket was last used.
 Each wait gives the event loop its own duplicate of that descriptor. So any thread may close the socket meanwhile, and
@@ -28,7 +28,7 @@ _IS_WINDOWS = sys.platform == "win32"
 
 
 class AsyncWait:
-    """The waits of one task. Call `watch` while no other thread uses the sockets, and then `wait`."""
+    """Waits on behalf of one task. Call `watch` while no other thread uses the sockets, and then `wait`."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()

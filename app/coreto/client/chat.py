@@ -4,11 +4,11 @@ A `Client` sends one request at a time, and a message may wait for seconds durin
 several clients, which do not wait for each other:
 
 - itself, for the user's commands;
-- `_poll_client`, for what the prompt asks by itself: the first request of `check_cluster`, and `names`;
+- `_poll_client`, for the prompt's automatic polling: the first request of `check_cluster`, and `names`;
 - `_admin`, for the user's questions about the cluster;
 - `background`, for other requests that the user does not wait for.
 
-Its subscriptions run in a further thread, the *inbox* (see `client.inbox`). The page uses this class too.
+Its subscriptions run in a separate thread, the *inbox* (see `client.inbox`). The web interface uses this class too.
 """
 
 from __future__ import annotations

@@ -111,12 +111,14 @@ class Client:
 
     `timestamp` is the format of the time in requests. Some external servers accept only one format.
 
-    `through` says where the client enters the cluster. With "either", it goes to the servers themselves while the
-    broker is down. With "server", it does so as soon as it knows them, which is faster. With "broker", it never does.
-    It learns their addresses from its first reply, or from the cluster's `reference` if the broker is down already.
+    `through` selects how the client reaches the cluster. With "either", it connects directly to the servers while the
+    broker is down. With "server", it does so as soon as it knows their addresses, which is faster. With "broker", it
+    never does. It learns the addresses from its first reply, or from the cluster's `reference` if the broker is already
+    down.
 
-    If another cluster begins to answer at `address`, such as a restored copy, the client goes on with that one only,
-    and logs a warning to the logger "coreto". With "broker" it learns nothing about the cluster, and cannot notice.
+    If a different cluster, such as a restored copy, starts answering at `address`, the client switches to it entirely
+    and logs a warning to the "coreto" logger. With "broker" it learns nothing about the cluster, so it cannot detect
+    this.
     """
 
     def __init__(

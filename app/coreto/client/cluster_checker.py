@@ -4,7 +4,8 @@ A check asks *questions*: a `status` request to the broker or to a server, or `l
 them, all at the same time and in the caller's thread, and passes the replies back. Each question has its own socket,
 because a reply does not say which request it answers.
 
-The proxy answers no requests. It is tested with a *probe*: a new connection, whose handshake shows that the proxy runs.
+The proxy answers no requests. It is tested with a *probe*: a new connection, whose handshake shows that the proxy is
+running.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ REPLIES_MAX = 16
 
 
 class CheckResult(msgspec.Struct, frozen=True):
-    """What a check has seen."""
+    """The observations from one health check."""
 
     observations: Observations
     memory: Memory

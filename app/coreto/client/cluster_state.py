@@ -1,4 +1,4 @@
-"""Takes a *survey*: asks each server for its whole status, for the prompt's tables of the servers' figures.
+"""Takes a *survey*: requests each server's full status, for the prompt's server tables.
 
 It only collects the replies. Whether the cluster is healthy is decided by a check (see `cluster_checker`).
 """

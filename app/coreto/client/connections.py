@@ -8,10 +8,10 @@ The teacher's programs prove who they are with their ZeroMQ routing id. This *pr
 careful about where it connects (`_may_connect_to`).
 
 Addresses change. Replies carry a *server list*: the addresses of the servers, the broker and the proxy. Clients share
-what they learn through a `Directory`. Its list is the one that counts; `endpoint_choice.server_list` is this client's
-working copy. For example, when the broker's machine is lost and another one takes over:
+what they learn through a `Directory`. The directory's list is authoritative; `endpoint_choice.server_list` is this
+client's working copy. For example, when the broker's machine is lost and another one takes over:
 
-1. The broker does not answer, so `EndpointChoice` turns to a server.
+1. The broker does not answer, so `EndpointChoice` fails over to a server.
 2. That server's reply has a list with the new broker. `_share_server_list` passes it to the directory.
 3. `_reconnect_if_broker_moved` stores the new addresses in `directory.moved_roles`.
 4. It closes the connection to the old broker, and `_open_broker` connects to the new one.
@@ -94,7 +94,7 @@ class Reply(NamedTuple):
 
 class Connection:
     """A socket with one connection, and its *monitor*: a second socket, on which ZeroMQ reports the `events` of that
-    connection, such as that it has opened or broken."""
+    connection, such as connects and disconnects."""
 
     def __init__(
         self,
@@ -144,7 +144,7 @@ class _TimedRequest(NamedTuple):
 
 
 class RoundTripTimer:
-    """Measures the round trips of one connection to another computer, so that timeouts can suit a slow network."""
+    """Measures the round trips of one connection to another computer, so that timeouts can adapt to a slow network."""
 
     def __init__(self, round_trips: RoundTrips, now: float) -> None:
         self._round_trips = round_trips

@@ -1,7 +1,7 @@
 """Waits until a majority of the servers follows one coordinator, by asking each server for its status.
 
-Failure scenarios use this between their steps. The prompt and the page do not: they show the fuller result of a check
-(see `cluster_checker`).
+Failure scenarios use this between their steps. The prompt and the web interface do not: they show the fuller result of
+a check (see `cluster_checker`).
 """
 
 from __future__ import annotations

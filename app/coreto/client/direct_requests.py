@@ -1,8 +1,8 @@
 """Sends requests directly to the reference or to one server, and publications directly to the proxy.
 
-Each function opens a socket of its own, bypasses the broker, and does not retry. ZeroMQ connects in the background and
-never reports a failure to the sender. So the functions watch the socket's *monitor*, a second socket on which ZeroMQ
-reports events, and can tell the user whether nobody listens, the port needs a key, or the program does not answer.
+Each function opens its own socket, bypasses the broker, and does not retry. ZeroMQ connects in the background and never
+reports a failure to the sender. So the functions watch the socket's *monitor*, a second socket on which ZeroMQ reports
+events, and can tell the user whether nothing is listening, the port needs a key, or the program is not responding.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Remembers where the roles of a cluster are. From any one address that works, it learns all the others.
+"""Tracks the addresses of a cluster's roles. Given one working address, it discovers all the others.
 
 On request, a server adds a `ServerList` to its reply: the id of its cluster, and the addresses of the servers and of
 the shared roles (broker, proxy, reference, journal). The `Directory` keeps the latest list. So a client finds the
@@ -40,7 +40,7 @@ coordinator names the learners, and the learners answer in the third round."""
 
 
 class Directory:
-    """The latest addresses that any of the clients which share this object has learnt. May be used from any thread."""
+    """The latest addresses discovered by any client that shares this object. Thread-safe."""
 
     def __init__(self, latest: ServerList | None = None) -> None:
         self.latest = latest

@@ -1,24 +1,24 @@
 """Decides which `history` requests (*fetches*) a subscription sends, and when. It has no sockets and no clock.
 
 A subscription gets its messages only by fetching them. A publication from the proxy is merely a *hint* that a topic has
-news. `SubscriptionDriver` passes in the hints and the replies, and sends the fetches. Each topic has a `TopicReader`,
-which knows how far it has been read. A reply has a *page* of messages for each topic; the page says `more` if not all
-of them fitted. Otherwise the topic is *complete* as of that fetch.
+new messages. `SubscriptionDriver` passes in the hints and the replies, and sends the fetches. Each topic has a
+`TopicReader`, which knows how far it has been read. A reply has a *page* of messages for each topic; the page says
+`more` if not all of them fitted. Otherwise the topic is *complete* as of that fetch.
 
 One fetch names many topics: the first in its usual fields, and the rest in `others`. So 100 channels need no more
 requests than one. A server before 0.7.0 ignores `others`; then the topics take turns to be the first.
 
 There are two kinds of fetches. Each has its own *pace*, a minimum time between two of them, which keeps the client
-below the broker's rate limit. A *local* cluster, which only this computer reaches, has no such limit by default, and
-gets fetches sooner. One of each kind may be under way, so neither waits for the other:
+below the broker's rate limit. A *local* cluster, which only this computer can reach, has no such limit by default, and
+gets fetches sooner. One of each kind may be in progress, so neither waits for the other:
 
-- An *urgent* fetch asks for topics that are known to have news: a hint has come, or a page had `more`.
-- A *routine* fetch asks for the other topics now and then, because hints can be lost.
+- An *urgent* fetch asks for topics that are known to have new messages: a hint has arrived, or a page had `more`.
+- A *routine* fetch asks for the other topics periodically, because hints can be lost.
 
-A *poll* is a call for a message whose time is up, such as `receive(timeout=0)`. Before it may report that there is no
-message, each topic needs a reply to a fetch that was sent after the call began. Fetches are numbered to decide that.
-Times would not do: on Windows the clock moves in steps of 15.6 ms, in which a program can poll, publish, and poll
-again.
+A *poll* is a receive call whose timeout has expired, such as `receive(timeout=0)`. Before it may report that there is
+no message, each topic needs a reply to a fetch that was sent after the call began. Fetches are numbered to decide that.
+Timestamps would not work: on Windows the clock moves in steps of 15.6 ms, in which a program can poll, publish, and
+poll again.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class Call(NamedTuple):
 
 
 class PlannedFetch(NamedTuple):
-    """One fetch, about the topics of `readers`. `is_linear`: whether its reply must reflect every committed write."""
+    """One fetch, for the topics of `readers`. `is_linear`: whether its reply must reflect every committed write."""
 
     number: int
     readers: list[TopicReader]

@@ -1,10 +1,10 @@
 """A thread that subscribes to topics, puts their messages in order, and fetches missing ones from the history.
 
-The prompt and the page get their messages from it, through `NetworkChat`. Users' programs use a `Subscription` instead,
-which has no thread.
+The prompt and the web interface get their messages from it, through `NetworkChat`. Users' programs use a `Subscription`
+instead, which has no thread.
 
-Several clients in one process (for example those of the browser tabs) can share the thread. Each client is a *reader*
-with its own topics and messages.
+Several clients in one process (for example one per browser tab) can share the thread. Each client is a *reader* with
+its own topics and messages.
 
 A publication from the proxy only says that a topic has something new. The reader's state machine, an `Inbox`, then asks
 for a *fetch*: a `history` request, whose reply has the messages. This thread is the driver of all inboxes:

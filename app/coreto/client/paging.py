@@ -1,6 +1,6 @@
-"""Reads answers that do not fit into one reply, a page at a time (protocol.md §3).
+"""Fetches results that don't fit in one reply, a page at a time (protocol.md §3).
 
-A server cuts a long answer, and sets `more`. The functions here ask again until they have all of it.
+A server truncates a long result and sets `more`. These functions keep requesting pages until they have it all.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ Ask = Callable[[str, Data], Data]
 
 
 class Pager:
-    """Reads one answer from the cluster at `address`."""
+    """Reads one paged result from the cluster at `address`."""
 
     def __init__(self, ask: Ask, address: str) -> None:
         self._ask = ask

@@ -1,11 +1,11 @@
 """A subscriber's connection to the proxy. It follows the proxy to a new address, and notices a pulled cable.
 
-A pulled cable closes no connection. So ZeroMQ sends *pings* (heartbeats) to a proxy on another computer, and drops the
-connection if they are not answered in time. The timeout begins at `PING_TIMEOUT_MS`, and is doubled until it is at
-least three times the slowest recent round trip. For example, if that is 0.5 s, 1,200 ms is too short, and the timeout
-becomes 2,400 ms. A new timeout needs a new socket, so the coarse steps keep reconnects rare.
+Pulling a cable does not close the connection, so ZeroMQ sends *pings* (heartbeats) to a proxy on another computer, and
+drops the connection if they are not answered in time. The timeout begins at `PING_TIMEOUT_MS`, and is doubled until it
+is at least three times the slowest recent round trip. For example, if that is 0.5 s, 1,200 ms is too short, and the
+timeout becomes 2,400 ms. A new timeout needs a new socket, so the coarse steps keep reconnects rare.
 
-A subscriber that may stop reading needs a limited queue, and so cannot have pings (see `net.zmtp_heartbeats`).
+A subscriber that may stop reading needs a bounded queue, and so cannot have pings (see `net.zmtp_heartbeats`).
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ _PROBE_EVENTS = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_CONNECT_RETRIED
 
 
 class ProxyProbe:
-    """Tests whether the proxy runs, by opening a new connection and waiting for ZeroMQ's handshake.
+    """Tests whether the proxy is running, by opening a new connection and waiting for ZeroMQ's handshake.
 
-    Nothing less would do. If the proxy's process is suspended, its old connections stay open, and the operating system
-    even accepts new TCP connections for it. Only the handshake needs the program itself.
+    A simpler test would not work. If the proxy's process is suspended, its old connections stay open, and the operating
+    system even accepts new TCP connections for it. Only the handshake needs the program itself.
     """
 
     def __init__(self, context: Context, address: str) -> None:

@@ -1,10 +1,10 @@
 """Turns the servers' refusals into exceptions in the user's language, and parses the pages of a history.
 
 A refusal has a `code` (its kind), a `rule` (the key of its sentence in `SENTENCES`), and `fields` (the values for that
-sentence). For example, the rule "channel_unknown" has the field `name`.
+sentence). For example, the rule "channel_unknown" has the `name` field.
 
 A history needs translation too. If the text of a message is hidden, erased or private, the server sends a *note* in its
-place, such as that the teacher has hidden it. A note has a `rule`, like a refusal.
+place, saying, for example, that the teacher has hidden it. A note has a `rule`, like a refusal.
 """
 
 from __future__ import annotations

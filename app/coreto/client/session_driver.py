@@ -1,4 +1,4 @@
-"""Carries the requests of a `Session` over a client's connections, in the caller's thread.
+"""Sends a `Session`'s requests over a client's connections, in the caller's thread.
 
 `Session` is the state machine that decides when to send and to retry; `Connections` has the sockets.
 """

@@ -1,11 +1,11 @@
-"""Keeps ZeroMQ sockets usable inside somebody else's program.
+"""Keeps ZeroMQ sockets safe to use inside a host application.
 
 A ZeroMQ socket may be used by one thread at a time, and not at all after a fork. Ctrl-C may leave it in the middle of a
-message, or with a request that it would deliver later. And if the garbage collector finds a context together with its
-sockets, pyzmq waits for them for ever.
+message, or with a request that it would deliver later. And if the garbage collector collects a context together with
+its sockets, pyzmq waits for them forever.
 
 So a `SocketGuard` lets threads take turns, and after a fork or an interruption it replaces the sockets. Whatever must
-outlast that, such as a reader's position, is kept by the guard's *owner*: a `Client` or a `Subscription`.
+survive that, such as a reader's position, is kept by the guard's *owner*: a `Client` or a `Subscription`.
 
 The sockets are opened in the first of these ZeroMQ contexts that is available:
 
@@ -42,7 +42,7 @@ Result = TypeVar("Result")
 
 
 class InUseError(Exception):
-    """Raised if another thread has kept the sockets for the whole time limit."""
+    """Raised if another thread holds the sockets until the timeout expires."""
 
 
 class SharedContext:
@@ -81,7 +81,7 @@ class SharedContext:
 
 
 class SocketGuard(Generic[Sockets]):
-    """Opens sockets at their first use, and closes them at the latest when their `owner` is collected."""
+    """Opens sockets on first use, and closes them no later than when their `owner` is garbage-collected."""
 
     def __init__(self, owner: object, context: Context | None, open_sockets: Callable[[Context], Sockets]) -> None:
         """Without a `context`, the guard makes its own. Neither `open_sockets` nor its result may refer to `owner`, or

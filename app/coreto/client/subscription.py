@@ -34,9 +34,9 @@ _ASYNC_CONTEXT = SharedContext()
 
 
 class Subscription:
-    """The messages of channels, or to a user, for `for` and for `async for`. It ends when it or its client is closed.
+    """Iterates over channel or direct messages, with `for` or `async for`. It ends when it or its client is closed.
 
-    It has no thread: unread messages stay on the servers, and are fetched a page at a time while somebody reads.
+    It has no thread: unread messages stay on the servers, and are fetched a page at a time as they are read.
     """
 
     def __init__(

@@ -4,7 +4,7 @@ Messages come only from `history` requests (*fetches*), which a `FetchPlan` choo
 anybody can forge one. So a publication is only a *hint*: "fetch this topic now". Hints may be lost too, so all topics
 are also fetched at regular intervals (the *tail poll*).
 
-Nothing runs between two calls. So a caller whose time is up first checks that it has missed nothing:
+Nothing runs between two calls. So a caller whose timeout has expired first checks that it has missed nothing:
 
     0.0 s  The program stops reading, after fetch 7.
     3.0 s  Somebody's message is stored.

@@ -1,15 +1,15 @@
 """What a subscription knows about one of its topics: a channel, or the direct messages to a user.
 
 A subscription gets its messages by *fetches*: numbered `history` requests, which `fetch_plan` chooses. A topic is
-*complete* after a fetch that has brought all its messages so far. It has *news*, and should soon be fetched again, for
+*complete* after a fetch that has returned all its messages so far. It has *news*, and should soon be fetched again, for
 one of two reasons:
 
-- A *hint* has come: a publication from the proxy that announces a new message, with its log index.
+- A *hint* has arrived: a publication from the proxy that announces a new message, with its log index.
 - It is *behind*: a reply had no room for all its messages, or a fetch has failed.
 
 Replies may arrive out of order, and a reply to an early fetch must not clear news that came later. So each reason is
-stored with the number of the latest fetch at that time. For example, if a topic falls behind while fetch 8 is under
-way, only the reply to fetch 9 or later shows that it has caught up.
+stored with the number of the latest fetch at that time. For example, if a topic falls behind while fetch 8 is in
+progress, only the reply to fetch 9 or later shows that it has caught up.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from coreto.wire.publication import HistoryPage, Publication
 
 
 class Cursor(msgspec.Struct, eq=False):
-    """How far a subscription has come in one topic. A new `TopicReader` goes on from here."""
+    """A subscription's position in one topic. A new `TopicReader` resumes from here."""
 
     topic: str
     direct: bool

@@ -1,8 +1,8 @@
-"""The timers of pending requests: stores a deadline for each key, such as a request's number, and finds those that have
-passed.
+"""Timers for pending requests: stores a deadline for each key, such as a request's number, and finds those that have
+expired.
 
-Most requests have the same time limit, so most deadlines are added in rising order. These go to a queue, and the others
-to a heap, which is slower.
+Most requests have the same time limit, so most deadlines are added in increasing order. These go to a queue, and the
+others to a heap, which is slower.
 
 A timer is never cancelled, because finding it would be slow. It stays until it expires, or until `earliest` finds it at
 the front and `is_relevant` says that its request is gone.

@@ -1,7 +1,7 @@
 """The effects that a state machine returns: actions for its driver.
 
 The driver must perform them in order. Effects that must wait for a `Persist` are returned only after the driver has
-called `persisted`: a server says nothing that a crash could make untrue (rule D1 of docs/design/replication.md).
+called `persisted`: a server never sends anything that a crash could invalidate (rule D1 of docs/design/replication.md).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Route = tuple[bytes, ...]
 
 
 class Effect(msgspec.Struct, frozen=True):
-    """The base of every effect."""
+    """Base class of all effects."""
 
 
 class TableWrite(msgspec.Struct, frozen=True, array_like=True):
@@ -36,7 +36,7 @@ class TableWrite(msgspec.Struct, frozen=True, array_like=True):
 
 
 class RepairWrite(msgspec.Struct, frozen=True, array_like=True):
-    """Repair of the log: replace entries `first` to `last` with `batches`, which cover the same range."""
+    """Repair the log: replace entries `first` to `last` with `batches`, which cover the same range."""
 
     first: int
     last: int
@@ -142,7 +142,7 @@ class AppendStream(Effect, frozen=True):
 
 
 class AskReference(Effect, frozen=True):
-    """Send a request to the reference. It carries our Lamport value (`clock`) and our time of day (`timestamp`)."""
+    """Send a request to the reference. It carries our Lamport timestamp (`clock`) and our time of day (`timestamp`)."""
 
     request: Request
     clock: int
@@ -150,7 +150,7 @@ class AskReference(Effect, frozen=True):
 
 
 class AskServer(Effect, frozen=True):
-    """Send a request of the course protocol to an external server. The reply is returned with the same `number`."""
+    """Send a request in the course protocol to an external server. The reply is returned with the same `number`."""
 
     address: str
     number: int
@@ -181,7 +181,7 @@ class Report(Effect, frozen=True):
 
 
 class Halt(Effect, frozen=True):
-    """Stop this server without changing its files, because going on could harm the others (rule D8)."""
+    """Stop this server without changing its files, because continuing could harm the others (rule D8)."""
 
     reason: Sentence
 

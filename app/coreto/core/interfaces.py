@@ -75,7 +75,7 @@ class Random(Protocol):
 
 
 class SharedLog(Protocol):
-    """What the code for requests and publications needs from the replicated log. `consensus.replica.Replica` implements
+    """What the request and publication code needs from the replicated log. `consensus.replica.Replica` implements
     it."""
 
     commit_index: int

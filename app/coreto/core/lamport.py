@@ -1,4 +1,4 @@
-"""The logical clock that the course protocol uses, after Lamport 1978, "Time, Clocks, and the Ordering of Events".
+"""The logical clock that the course protocol uses, based on Lamport 1978, "Time, Clocks, and the Ordering of Events".
 
 A process adds 1 to its clock before every send, and sends the new value. On receipt, it sets its clock to the greater
 of its own value and the received value. Lamport's own rules also add 1 on receipt.
@@ -8,8 +8,9 @@ still safe for ordering messages, because only sends are stamped, and each send 
 carries at least 8, so a message always has a greater value than every message that may have caused it.
 
 Clients and external servers may send any number. The clock has a maximum and never goes back, so one wrong number could
-use it up. So all their values together may move the clock only by the *jump budget*: 1,000,000 at first, and 100 more
-with each send, up to that limit. A value that is further ahead than the remaining budget is ignored.
+exhaust it. To prevent that, their values can together advance the clock by no more than the *jump budget*: 1,000,000 at
+first, and 100 more with each send, up to that limit. A value that is further ahead than the remaining budget is
+ignored.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""The times and limits of the protocol (replication.md §16).
+"""Protocol timeouts and limits (replication.md §16).
 
-Times are in seconds. The settings affect availability, not safety. Their names are also keys in the files of scenarios.
+Times are in seconds. The settings affect availability, not safety. Their names are also keys in scenario files.
 
-Capitals name messages between servers (`wire.peer`). APPEND carries log entries from the coordinator to a follower, and
-is its heartbeat if it has none. A candidate sends PREPARE to ask for votes, and gets the entries that it lacks in
-ENTRIES.
+Uppercase names refer to messages between servers (`wire.peer`). APPEND carries log entries from the coordinator to a
+follower, and is its heartbeat if it has none. A candidate sends PREPARE to ask for votes, and gets the entries that it
+lacks in ENTRIES.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from coreto.wire.dialect import Dialect
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The times and limits of the protocol. The defaults suit a laboratory network."""
+    """Protocol timeouts and limits. The defaults suit a lab network."""
 
     heartbeat: float = 0.1
     """Maximum time between two heartbeats from a coordinator to its followers, or from a server to its broker."""

@@ -3,12 +3,12 @@
 In a lab, servers on several computers form one cluster. The *first machine* runs the broker, the proxy and the
 reference, and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on another one. Two
 people may do that at once, messages get lost, and the lost machine may return and believe that it is still the first.
-Yet the lab must end with one first machine, and so with one teacher.
+Yet the lab must end up with one first machine, and so with one teacher.
 
 There is no election. Each server stores the *description* of the machine that it follows (`FirstMachine`). In each
 *round*, a machine asks all servers for theirs, and *calls* those that must change. A first machine also sends its
 description, as a *greeting*, to each server that connects. Each take-over has a *generation*: the newest number that
-the servers know plus one, and a random text that breaks a tie. The highest generation wins.
+the servers know plus one, and a random string that breaks a tie. The highest generation wins.
 
 For example, the first machine A has generation 1:
 
@@ -17,10 +17,10 @@ For example, the first machine A has generation 1:
 
 `Claimant` runs in every `coreto up` of a lab, and `FirstMachineFollower` in every joined server; T1 to T8 are their
 rules in take-over.md. The join code is enough to *ask* a server whom it follows. But a *call* to follow another machine
-must prove the teacher's key, and only that key can *seal* a description, which means to sign it with an HMAC. So a
-student with the join code can neither move a server nor invent a successor.
+must be authenticated with the teacher's key, and only that key can *seal* a description, which means to sign it with an
+HMAC. So a student with the join code can neither move a server nor invent a successor.
 
-For a while two machines may both be first. That loses no message, because two brokers may serve one cluster
+For a while two machines may both be first. No messages are lost, because two brokers may serve one cluster
 (replication.md §7).
 """
 
@@ -124,7 +124,7 @@ class Survey(msgspec.Struct, frozen=True):
 
 
 class StoreFirstMachine(msgspec.Struct, frozen=True):
-    """Write this to the data folder, before any later effect. The next start begins with it."""
+    """Write this to the data folder, before any later effect. It is loaded at the next startup."""
 
     first: FirstMachine
     is_replaced: bool = False
@@ -132,22 +132,23 @@ class StoreFirstMachine(msgspec.Struct, frozen=True):
 
 
 class CallServer(msgspec.Struct, frozen=True):
-    """Prove the teacher's key to this server, and send it the description. If the call is lost, a later round repeats
-    it."""
+    """Authenticate to this server with the teacher's key, and send it the description. If the call is lost, a later
+    round retries it."""
 
     server: str
     first: FirstMachine
 
 
 class StepDown(msgspec.Struct, frozen=True):
-    """Stop broker, proxy and reference, give up the teacher's rights, and send servers and user to `successor`."""
+    """Stop the broker, proxy and reference, give up teacher rights, and redirect the servers and the user to
+    `successor`."""
 
     successor: FirstMachine
 
 
 class Reconnect(msgspec.Struct, frozen=True):
-    """Connect the server to the broker, the proxy and the reference at this address. The ports stay, because every
-    machine of a lab is started with the same `--base-port`."""
+    """Connect the server to the broker, the proxy and the reference at this address. The ports stay the same, because
+    every machine of a lab is started with the same `--base-port`."""
 
     host: str
 
@@ -183,7 +184,7 @@ def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> First
 
 
 class Claimant:
-    """A machine that is the first one, or was. At `deadline`, its driver surveys the servers and calls `on_survey`."""
+    """A current or former first machine. At `deadline`, its driver surveys the servers and calls `on_survey`."""
 
     def __init__(self, stored: StoreFirstMachine, key: TeacherKey) -> None:
         self.first = stored.first

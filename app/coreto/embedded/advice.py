@@ -1,6 +1,6 @@
 """Adapts error messages for users of `LocalCluster`.
 
-The launcher's messages advise command-line flags, such as `--data`. A Python program has no such flags, so they are
+The launcher's messages suggest command-line flags, such as `--data`. A Python program has no such flags, so they are
 replaced with the matching arguments of `LocalCluster`.
 """
 

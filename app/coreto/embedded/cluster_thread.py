@@ -1,8 +1,8 @@
-"""Runs the cluster of a `LocalCluster`: starts and stops it in a thread of its own, and runs each command in another.
+"""Runs the cluster of a `LocalCluster`: starts and stops it in a dedicated thread, and runs each command in another.
 
-Python raises `KeyboardInterrupt` only in the main thread, but there at any instruction. So the caller's thread does
-none of the work: it puts a job into a queue, and waits for the result. Ctrl-C then ends only that wait, and the cluster
-is never left half started or half stopped.
+Python raises `KeyboardInterrupt` only in the main thread, where it can happen at any instruction. So the caller's
+thread does none of the work: it puts a job into a queue, and waits for the result. Ctrl-C then ends only that wait, and
+the cluster is never left half started or half stopped.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Runs one command of the prompt for `LocalCluster.execute`."""
+"""Runs one REPL command for `LocalCluster.execute`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from coreto.texts.user_text import bare
 
 
 class Command:
-    """One line, such as `kill s3`. It runs in a chat session of its own, like `coreto exec`, so it inherits no login or
+    """One line, such as `kill s3`. It runs in its own chat session, like `coreto exec`, so it inherits no login or
     channel from an earlier command."""
 
     def __init__(self, line: str, user: str, owner: OwnerSecret) -> None:

@@ -1,10 +1,10 @@
-"""Keeps a cluster's ports and the lock of its folder out of forked processes, such as those of `multiprocessing.Pool`.
+"""Keeps a cluster's ports and folder lock out of forked processes, such as those of `multiprocessing.Pool`.
 
 A fork copies every file descriptor, and a port or a lock is free only when all its copies are closed. While a child
 lives, a killed role could therefore not bind its port again, and its peers would not see its connections end.
 
 So the child gives up its copies right after the fork. It does not close them, but points each at the null device:
-ZeroMQ and Python still hold the numbers, and could later close another file that has got the same number.
+ZeroMQ and Python still hold the numbers, and could later close another file that has reused the number.
 """
 
 from __future__ import annotations

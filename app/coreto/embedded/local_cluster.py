@@ -1,4 +1,4 @@
-"""`LocalCluster`, the public class with which a Python program runs a cluster in its own process (docs/en/python.md).
+"""`LocalCluster`, the public class for running a cluster inside a Python program (docs/en/python.md).
 
 Every public name here must keep working in later releases, so the class is small. `ClusterThread` does the work.
 """
@@ -21,15 +21,15 @@ from coreto.texts import _
 
 
 class LocalCluster:
-    """Starts a cluster as threads of this process, and returns when users can log in. By default it has free ports on
+    """Starts a cluster as threads of this process, and returns when users can log in. By default it uses free ports on
     127.0.0.1, and a temporary folder in place of `data`.
 
         with LocalCluster() as cluster, cluster.client() as client:
             client.login("ana")
             cluster.execute("kill s3")
 
-    A cluster that is not closed stops when neither it nor one of its clients is referenced, or at the exit. The start
-    and every method may raise a `ClientError`.
+    If it is not closed explicitly, the cluster stops once there are no references to it or its clients, or at exit. The
+    constructor and every method may raise a `ClientError`.
     """
 
     def __init__(

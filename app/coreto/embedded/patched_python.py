@@ -1,4 +1,4 @@
-"""Notices libraries that replace the threads or the clock of Python. With them, a cluster would hang at its start."""
+"""Detects libraries that monkey-patch Python's threads or clock, which would make a cluster hang at startup."""
 
 from __future__ import annotations
 

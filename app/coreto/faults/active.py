@@ -1,4 +1,4 @@
-"""Which injected faults are in force in a running cluster, and which of its roles run.
+"""Tracks a cluster's active injected faults, and which of its roles are running.
 
 The launcher reports a `FaultsInForce` at its control endpoint, and `describe_active_faults` turns that into text.
 """

@@ -21,7 +21,7 @@ class ControlRequest(msgspec.Struct, frozen=True, tag_field="command"):
 
 
 class Fault(msgspec.Struct, frozen=True):
-    """Base class of all faults. Its class variables are the fault's command at the prompt, and its texts."""
+    """Base class of all faults. Its class variables define the fault's REPL command and user-facing strings."""
 
     help: ClassVar[str]
     example: ClassVar[str]

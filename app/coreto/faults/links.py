@@ -155,7 +155,7 @@ class Delay(LinkFault, frozen=True, tag="delay"):
 
 
 class Drop(LinkFault, frozen=True, tag="drop"):
-    """Drop a share of the messages."""
+    """Drop a fraction of the messages."""
 
     help = N_("drop some of the messages")
     example = "/drop s1 s2 30% --kind append"
@@ -168,7 +168,7 @@ class Drop(LinkFault, frozen=True, tag="drop"):
 
 
 class Duplicate(LinkFault, frozen=True, tag="duplicate"):
-    """Duplicate a share of the messages."""
+    """Duplicate a fraction of the messages."""
 
     help = N_("duplicate messages")
     example = "/duplicate s1 s2 10%"
@@ -184,7 +184,7 @@ class Duplicate(LinkFault, frozen=True, tag="duplicate"):
 
 
 class Reorder(LinkFault, frozen=True, tag="reorder"):
-    """Delay a share of the messages until the next message has overtaken them."""
+    """Delay a fraction of the messages until the next message has overtaken them."""
 
     help = N_("deliver messages out of order")
     example = "/reorder s1 -> s2"

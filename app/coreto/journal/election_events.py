@@ -1,6 +1,6 @@
-"""The events of elections.
+"""Election events.
 
-An election usually gives these events, in this order:
+An election usually produces these events, in this order:
 
 1. `Suspected`: a server no longer hears from the coordinator.
 2. `PreVoteStarted`, `PreVoteEnded`: it asks the voters whether it should run.
@@ -18,7 +18,7 @@ from coreto.journal.event import Event
 
 
 class Suspected(Event, frozen=True, kw_only=True, tag="suspected"):
-    """Reports that a server suspects a crash of its coordinator, `suspect`. `reason`: silence or link_broken."""
+    """Reports that a server suspects that its coordinator, `suspect`, has crashed. `reason`: silence or link_broken."""
 
     name: str
     suspect: str
@@ -101,7 +101,7 @@ class RoleChanged(Event, frozen=True, kw_only=True, tag="role_changed"):
 
 
 class Announced(Event, frozen=True, kw_only=True, tag="announced"):
-    """Reports that a coordinator announced itself on the topic `servers`."""
+    """Reports that a coordinator announced itself on the `servers` topic."""
 
     name: str
     rank: int
@@ -117,9 +117,9 @@ class FirstAcknowledged(Event, frozen=True, kw_only=True, tag="first_acknowledge
 
 
 class FitnessChanged(Event, frozen=True, kw_only=True, tag="fitness_changed"):
-    """Reports that a voter is unfit to coordinate, or that the cause of this has ended.
+    """Reports that a voter is unfit to coordinate, or that it has recovered.
 
-    `handicap`: majority, broker or proxy (it does not reach that); disk, processor or links (that makes it far slower
+    `handicap`: majority, broker or proxy (what it cannot reach); disk, processor or links (what makes it far slower
     than another voter); or empty (it has recovered).
     """
 

@@ -1,8 +1,8 @@
-"""Finds the events of a journal that concern one entry of the replicated log.
+"""Finds the journal events for one entry of the replicated log.
 
-These kinds of messages concern an entry. The coordinator sends it in an `append`. A candidate that has fetched it gets
-it in `entries`, and a server that repairs its log in `mend_give`. A follower confirms it with an `ack`, and a server's
-`answers` give the broker the result.
+Several message types can involve an entry. The coordinator sends it in an `append`. A candidate that has fetched it
+gets it in `entries`, and a server that repairs its log in `mend_give`. A follower confirms it with an `ack`, and a
+server's `answers` give the broker the result.
 """
 
 from __future__ import annotations

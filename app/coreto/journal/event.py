@@ -1,4 +1,4 @@
-"""The base class of all events of the journal, the record of what happened in a cluster.
+"""The base class of all journal events. The journal records what happened in a cluster.
 
 Each start of a role begins a new *run* (also called its incarnation), which has a random id. An event's id has its
 lane, its run and a number: `s1:9f3a1c:42` is the 42nd event of the run `9f3a1c` of the server `s1`.
@@ -13,7 +13,7 @@ class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_f
     """Something that happened to a role. The recorder fills in the fields from `clock` to `id`.
 
     `gc=False` hides events from the garbage collector. They form no reference cycles, and its search for cycles would
-    take a quarter of the time of reading a journal.
+    take a quarter of the time needed to read a journal.
     """
 
     role: str

@@ -1,8 +1,8 @@
-"""All events of a cluster. The command `/why`, the diagrams and the web page use them.
+"""All events of a cluster. The `/why` command, the diagrams and the web interface use them.
 
-The events of elections, of messages and of tapped systems are defined in modules of their own, and exported here too.
-The `tag` of a class is its name in journal files. Fields such as `reason` hold codes, for which `event_sentences` has
-the texts. docs/design/journal.md describes the file format.
+Election, message and tap events are defined in their own modules and re-exported here. The `tag` of a class is its name
+in journal files. Fields such as `reason` hold codes, for which `event_sentences` has the texts. docs/design/journal.md
+describes the file format.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ class LogRepaired(Event, frozen=True, kw_only=True, tag="log_mended"):
 
 
 class TablesDiscarded(Event, frozen=True, kw_only=True, tag="tables_discarded"):
-    """Reports that a server has emptied its derived tables, and derives them from its log again."""
+    """Reports that a server has emptied its derived tables, and is rebuilding them from its log."""
 
     name: str
     reason: str
@@ -151,8 +151,7 @@ class TablesDiscarded(Event, frozen=True, kw_only=True, tag="tables_discarded"):
 
 
 class SnapshotChanged(Event, frozen=True, kw_only=True, tag="snapshot_changed"):
-    """Reports a step of a server that gets a snapshot from `source`: `begun`, `progress`, `installed` or
-    `abandoned`."""
+    """Reports a step in a server's snapshot transfer from `source`: `begun`, `progress`, `installed` or `abandoned`."""
 
     name: str
     source: str
@@ -340,7 +339,7 @@ class Violated(Event, frozen=True, kw_only=True, tag="violated"):
 
 
 class Explained(Event, frozen=True, kw_only=True, tag="explained"):
-    """Reports that a scenario or the tour showed an explanation on the web page."""
+    """Reports that a scenario or the tour showed an explanation in the web interface."""
 
     title: str
     text: str = ""

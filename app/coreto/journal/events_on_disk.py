@@ -1,7 +1,7 @@
 """The events of a large journal, kept in a temporary file. As objects they would take four times the file's size.
 
 The file holds the journal's lines in blocks, which are decoded whenever they are needed. State events stay in memory,
-because most questions need only them.
+because most queries need only them.
 
 A diagram of one period must know whether each of its messages ever arrived. Most `Received` events (*receipts*) are in
 the block of their `Sent` or in the next, so the diagram reads the neighbouring blocks too. A *late* receipt, whose
@@ -48,7 +48,7 @@ class _Block(NamedTuple):
 
 
 class StoredEvents(Sequence[Event]):
-    """Events in the order of their file; may be read from any thread. Reading by index is slow."""
+    """Events in file order; may be read from any thread. Reading by index is slow."""
 
     def __init__(self, decode_lines: Callable[[bytes], list[Event]]) -> None:
         self._decode = decode_lines

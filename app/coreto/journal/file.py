@@ -72,8 +72,8 @@ class JournalError(ExplainedError):
 
 
 class JournalFile:
-    """Writes events; may be used from any thread. `Traffic` events are buffered, because there are many. Any other
-    event flushes the buffer, so it is in the file even if the program is killed right afterwards."""
+    """Writes events; thread-safe. `Traffic` events are buffered, because there are many. Any other event flushes the
+    buffer, so it is in the file even if the program is killed right afterwards."""
 
     def __init__(
         self,

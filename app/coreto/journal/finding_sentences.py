@@ -1,4 +1,4 @@
-"""The sentences for each finding of the tap: what happened, and what to do.
+"""The sentences for each tap finding: what happened, and what to do.
 
 A *finding* (the event `Found`) is a likely mistake that the tap has noticed in a project's traffic. It has a code, and
 values for the placeholders; `{host}` and `{peer}` are the programs involved. `describe_finding` takes its sentence from

@@ -1,7 +1,7 @@
 """The time during which a role records heartbeats (docs/design/journal.md).
 
-Nine in ten messages of a quiet cluster are heartbeats. So they are recorded only while somebody may need them: with
-`--journal`, while a page is open, and for a while after a fault or a command such as `/trace messages`.
+Nine in ten messages in an idle cluster are heartbeats, so they are recorded only while somebody may need them: with
+`--journal`, while the web interface is open, and for a while after a fault or a command such as `/trace messages`.
 
 The roles get the command to record them at slightly different moments. A message that is recorded as sent, but not as
 received, would be drawn as lost. So each role records what it receives a little earlier and longer than what it sends.
@@ -21,7 +21,7 @@ LONGER_SECONDS = 3.0
 
 
 class HeartbeatWindow:
-    """Says whether a heartbeat is recorded now."""
+    """Decides whether heartbeats are currently recorded."""
 
     def __init__(self, *, always: bool, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now

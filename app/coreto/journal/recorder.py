@@ -1,4 +1,4 @@
-"""Completes each event of a role, and passes it to a sink.
+"""Fills in the common fields of a role's events, and passes them to a sink.
 
 A role creates an event with only its specific fields. Its `Recorder` adds a unique id, the time, and the role's name
 and clocks. The time comes from `MachineTime` or `InterpolatedTime`, which never go back, even if the wall clock does.

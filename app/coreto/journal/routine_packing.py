@@ -1,12 +1,12 @@
 """Packs consecutive routine messages into one line of a journal, without loss (docs/design/journal.md).
 
-Nine in ten events of a quiet cluster are *routine*: heartbeats, and the messages of clock synchronization. Two such
+Nine in ten events in an idle cluster are *routine*: heartbeats, and the messages of clock synchronization. Two such
 events of the same kind between the same roles differ only in five numbers. An event without those numbers is a *shape*.
-A line stores each different shape once, and a column for each of the five numbers. The columns hold the differences
+A line stores each distinct shape once, and a column for each of the five numbers. The columns hold the differences
 between successive events, which are small and compress well.
 
 The five numbers are `time`, `app` (the server's corrected clock), `clock` (its Lamport clock), `stamp` (the Lamport
-value in the message) and the end of `id`. The clocks 100, 102, 103 are stored as 100, 2, 1.
+timestamp in the message) and the end of `id`. The clocks 100, 102, 103 are stored as 100, 2, 1.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _COUNTER_MAX = 1 << 60
 
 
 class Routine(msgspec.Struct, frozen=True, tag_field="event", tag="routine"):
-    """A line that stands for `count` events."""
+    """A line that represents `count` events."""
 
     count: int
     packed: bytes

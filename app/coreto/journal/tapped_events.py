@@ -1,8 +1,8 @@
 """The events of a tapped system: one that Coreto knows only from its traffic (docs/en/captures.md).
 
 Its messages are ordinary `Sent` and `Received` events. The events here report what the tap has guessed from them. A
-`reason` is a code for why it guessed so (see `tapped_sentences`). `corrected` means that the user has replaced the
-guess, in `check.toml`.
+`reason` is a code for the basis of the guess (see `tapped_sentences`). `corrected` means that the user has overridden
+the guess in `check.toml`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from coreto.texts import NO_FIELDS
 
 
 class HostSeen(Event, frozen=True, kw_only=True, tag="host_seen"):
-    """Reports a host, and again every change of what is known about it. `role` is inferred, unless it is `corrected`:
+    """Reports a host, and any later change in what is known about it. `role` is inferred, unless it is `corrected`:
     client, broker, proxy, reference, server or unknown."""
 
     name: str
@@ -29,7 +29,7 @@ class HostSeen(Event, frozen=True, kw_only=True, tag="host_seen"):
 
 
 class Inferred(Event, frozen=True, kw_only=True, tag="inferred"):
-    """Reports a guess about all messages. `what`: lamport (the field with the Lamport value) or format."""
+    """Reports a guess about all messages. `what`: lamport (the field with the Lamport timestamp) or format."""
 
     what: str
     value: str = ""

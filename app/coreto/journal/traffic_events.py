@@ -19,7 +19,7 @@ events."""
 
 
 class Item(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One of several requests or replies that an event stands for."""
+    """One of several requests or replies that an event represents."""
 
     who: str
     """The client's connection in hexadecimal, or the broker's number for the request."""
@@ -64,7 +64,7 @@ class Message(Traffic, frozen=True, kw_only=True):
 
 
 class Reading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=False):
-    """What is inferred to be in a message of a tapped system. What is not known is left out."""
+    """The inferred contents of a tapped message. Unknown fields are omitted."""
 
     time: float | None = None
     """Unix seconds: the timestamp of a request for the time, or the time that its answer tells."""
@@ -161,11 +161,11 @@ class LogChanged(Snapshot, frozen=True, kw_only=True, tag="log_changed"):
 
 
 class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
-    """Reports what a server waits for in the election protocol, and for how many `seconds`.
+    """Reports what a server is waiting for in the election protocol, and for how many `seconds`.
 
     `timer` is one of these:
 
-    - heartbeat: the coordinator's next message; each message starts the wait again, without a new event
+    - heartbeat: the coordinator's next message; each message resets the timer, without a new event
     - election: the time to start a pre-vote
     - pre_vote: the answers to its pre-vote
     - promises: the promises of a majority

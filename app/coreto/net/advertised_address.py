@@ -1,8 +1,8 @@
 """Tracks the IP address at which the other computers in a classroom reach this one.
 
-A laptop loses the classroom's network for some seconds when its DHCP lease changes, or after it has slept. Its other
-addresses remain: a VPN, a container bridge, a second card. One of these is used as a fallback, but only until the
-classroom's network is back. That network is recognised by its address, or after a new lease by its interface.
+A laptop loses the classroom's network for a few seconds when its DHCP lease changes, or after it has slept. Its other
+addresses remain: a VPN, a container bridge, a second network card. One of these is used as a fallback, but only until
+the classroom's network is back. That network is recognised by its address, or after a new lease by its interface.
 
 A *host* is an IP address here. The *chosen* host is our address in the classroom's network (the *room*). The *current*
 host is the one in use, which the launcher looks up once a second. The first row that applies decides:
@@ -24,7 +24,7 @@ _UNKNOWN_INTERFACE = Interface("")
 
 
 class RoomAddress:
-    """The address that other computers of a room should use."""
+    """The address that other computers in the classroom should use."""
 
     def __init__(self, host: str = "", *, allows_fallback: bool = True) -> None:
         """`host`: the initial address, if somebody has chosen one. `allows_fallback`: False if the user has excluded

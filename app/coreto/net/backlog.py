@@ -1,9 +1,9 @@
 """Keeps the messages that a role cannot handle yet: during a pause, a slow write, a repair or a flood.
 
-They must not wait in ZeroMQ's own queue. libzmq can abort the process when a limited queue is full (see
-`net.zmtp_heartbeats`), so the queues of our ports have no limit, except on Windows. They would grow until the memory is
-full. The `Selector` therefore moves the messages into a `Backlog`, which has limits, and later hands them out before
-any newer ones.
+They must not wait in ZeroMQ's own queue. libzmq can abort the process when a bounded queue is full (see
+`net.zmtp_heartbeats`), so the queues of our ports have no limit, except on Windows. They would grow until memory runs
+out. The `Selector` therefore moves the messages into a `Backlog`, which has limits, and later hands them out before any
+newer ones.
 
 Each connection has its own queue here, and the queues take turns, so a flood delays only its sender. If a queue gets
 too long, its connection is *throttled*: it can deliver nothing more until the queue has shrunk to half of its limit

@@ -1,9 +1,9 @@
-"""The one way to cancel an operation: a token, which its requests, waits and sleeps respect (architecture.md §5).
+"""Cancellation tokens: the only way to cancel an operation's requests, waits and sleeps (architecture.md §5).
 
 A caller that may want to end an operation makes a `CancelToken`, and runs the operation with `run_cancellable`. The
 thread then *runs under* that token, so the token need not be passed down as an argument. The operation only has to wait
 with the functions of this module, or to call `check` between short waits. These raise the token's error once it is
-cancelled. They also accept further tokens as arguments. A new thread runs under no token.
+cancelled. They also accept further tokens as arguments. A new thread starts without a token.
 
     token = CancelToken(make_error=TimeoutError)
     run_cancellable(lambda: sleep(60), token)    # raises TimeoutError as soon as another thread calls `token.cancel()`
@@ -32,7 +32,7 @@ Result = TypeVar("Result")
 
 
 class CancelToken:
-    """Says whether an operation has been cancelled. A cancelled token stays so."""
+    """Records whether an operation has been cancelled. Cancellation is permanent."""
 
     def __init__(self, make_error: Callable[[], BaseException]) -> None:
         """`make_error` returns what the operation raises once it is cancelled."""

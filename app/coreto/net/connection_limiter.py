@@ -4,9 +4,9 @@ ZeroMQ accepts every connection and has no function to close one. But it reports
 connection on the socket's *monitor*, a second socket for events. If we shut the descriptor down, ZeroMQ closes the
 connection and frees its memory.
 
-An *endless message* is one whose frames keep arriving, so that ZeroMQ stores them until the memory is full. To find
-one, we *measure* how many bytes each connection has received. A connection that has sent many bytes, but no whole
-message, is a *suspect*; if it goes on, it is closed. How often we measure depends on the state of the port:
+An *endless message* is one whose frames keep arriving, so that ZeroMQ stores them until memory runs out. To find one,
+we *measure* how many bytes each connection has received. A connection that has sent many bytes, but no whole message,
+is a *suspect*; if that continues, it is closed. How often we measure depends on the state of the port:
 
 | state | when | pause |
 |---|---|---|

@@ -33,7 +33,7 @@ _lock = threading.RLock()
 
 
 class CrashError(ExplainedError):
-    """Stands for an unexpected exception that has been logged."""
+    """Represents an unexpected exception that has been logged."""
 
     status = 70
     """The exit status: `EX_SOFTWARE` of sysexits.h."""

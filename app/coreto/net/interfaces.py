@@ -3,8 +3,8 @@
 Coreto uses that to choose the address at which the other computers of a classroom can reach this one. It should belong
 to a connected network card, and not to a VPN or to containers.
 
-The library `ifaddr` lists the addresses. It knows neither whether a cable is plugged in nor whether an interface is a
-tunnel, so each system is asked for that in its own way. An interface about which it says nothing counts as connected.
+The `ifaddr` library lists the addresses. It knows neither whether a cable is plugged in nor whether an interface is a
+tunnel, so each system is queried separately for that. An interface whose state is not reported counts as connected.
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ class _ReorderedMessage(NamedTuple):
 class Lane:
     """Applies the faults to the messages from `source` to `target`.
 
-    A delayed message also delays those after it. Only the fault `reorder` changes their order. Times are monotonic
+    A delayed message also delays those after it. Only the `reorder` fault changes their order. Times are monotonic
     seconds.
     """
 

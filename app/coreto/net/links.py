@@ -1,4 +1,4 @@
-"""The link from one role to another: a socket through which injected network faults act.
+"""The link from one role to another: a socket that applies injected network faults.
 
 Faults such as a partition or a delay are simulated in the program, and not in the real network. A `Link` passes what it
 sends through one `Lane`, and what it receives through another. A lane delays, drops, duplicates or reorders the
@@ -71,7 +71,7 @@ class Link:
 
 
 class OutgoingLink(Link):
-    """A link whose socket connects to the peer, and can connect anew if the peer moves or restarts.
+    """A link whose socket connects to the peer, and can reconnect if the peer moves or restarts.
 
     It then opens a new socket and closes the old one, because libzmq can abort the process after a `disconnect`
     (docs/design/architecture.md §5). The delayed messages in the lanes are kept.

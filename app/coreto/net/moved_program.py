@@ -1,8 +1,8 @@
 """Notices that the packaged program has been moved, renamed or replaced since it started.
 
-A packaged program (the executable from `scripts/build`) needs its files long after its start: to import a module, to
-read a lesson, or to start a child process. If a user has dragged its folder elsewhere, that fails in confusing ways.
-With this module, the user gets a `MovedError` that names the cause.
+A packaged program (the executable from `scripts/build`) needs its files long after startup: to import a module, to read
+a lesson, or to start a child process. If a user has dragged its folder elsewhere, that fails in confusing ways. With
+this module, the user gets a `MovedError` that names the cause.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _identity_at_start: tuple[int, int] | None = None
 
 
 class MovedError(ExplainedError):
-    """Raised if an operation needs the program's files, and they are not in their place any more."""
+    """Raised if an operation needs the program's files, and they are no longer there."""
 
     def __init__(self) -> None:
         super().__init__(

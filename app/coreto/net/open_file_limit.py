@@ -1,4 +1,4 @@
-"""Raises the limit for open files and connections. On many systems it is 1,024 at first, but a program may raise it.
+"""Raises the limit on open files and connections, which defaults to 1,024 on many systems.
 
 Each connection takes a file descriptor. If clients took them all, the program could not open its own files, and libzmq
 would abort. So the last ones are *reserved*: `net.connection_limiter` closes a new connection that gets one of them.

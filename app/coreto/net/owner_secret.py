@@ -1,17 +1,17 @@
 """Proves that a program belongs to the *owner*: the user who runs the cluster.
 
 On loopback a cluster has no key, and every user of the computer can reach its ports. So the programs of one user share
-a secret that only this user can read. A program proves the secret in its *routing id*, the name that it chooses for a
-ZeroMQ connection. The id contains a random nonce, and a hash of the nonce that only somebody with the secret can
-compute. There are two kinds:
+a secret that only this user can read. A program proves that it knows the secret through its *routing id*, the name that
+it chooses for a ZeroMQ connection. The id contains a random nonce, and a hash of the nonce that only somebody with the
+secret can compute. There are two kinds:
 
 | sender | routing id | effect |
 |---|---|---|
 | a server (`new_peer_id`) | "peer", nonce, hash | other servers accept its messages; else they ignore them |
 | a client (`new_routing_id`) | "mine", nonce, hash, machine | it has the rights of the teacher, if `machine` is empty |
 
-`machine` is the address of another computer whose requests the client forwards, as the page does for a phone. A
-client's proof counts only if it comes from the cluster's own computer (see `roles.request_sources`).
+`machine` is the address of another computer whose requests the client forwards, as the web interface does for a phone.
+A client's proof counts only if it comes from the cluster's own computer (see `roles.request_sources`).
 """
 
 from __future__ import annotations

@@ -51,7 +51,7 @@ class HostChanged(ControlRequest, frozen=True, tag="moved"):
 
 
 class Follow(ControlRequest, frozen=True, tag="follow"):
-    """Tells a server about the first machine. Sent when that is known or has changed, and again after a restart of the
+    """Notifies a server of the first machine. Sent when that is known or has changed, and again after a restart of the
     server. All fields derive from the description of that machine."""
 
     host: str
@@ -75,8 +75,8 @@ class RecordHeartbeats(ControlRequest, frozen=True, tag="record_heartbeats"):
 
 
 class HoldClockRounds(ControlRequest, frozen=True, tag="hold_clock_rounds"):
-    """Abandon the current round of clock synchronization (Berkeley), and begin no new one for this many seconds. With
-    0, rounds may begin again."""
+    """Abandon the current round of clock synchronization (Berkeley), and don't start another for this many seconds.
+    With 0, rounds may begin again."""
 
     seconds: float
 

@@ -6,11 +6,11 @@ side, a thread checks each new connection's key (see `zap_handler`). A program w
 in replication, pose as a server, or publish. A cluster on loopback has no key.
 
 The key is required on *inner* connections: between servers, from servers to the broker's backend and the reference, and
-for publishing through the proxy. The ports of the course protocol are open, because course clients have no keys. A
-socket has only one security mechanism, so a server and the reference each have two ports (see `port_pair`).
+for publishing through the proxy. The course protocol's ports are open, because course clients have no keys. A socket
+has only one security mechanism, so a server and the reference each have two ports (see `port_pair`).
 
-A lab has a second key pair, the teacher's key. A connection that proves it may tell the servers which computer runs the
-broker now (see `core.take_over`).
+A lab has a second key pair, the teacher's key. A connection authenticated with it may tell the servers which computer
+runs the broker now (see `core.take_over`).
 
 With `--no-key`, the user declares a network private, such as that of a compose project (`trust_network`). The role then
 needs neither key nor secret, and `coreto tap` can read its messages.

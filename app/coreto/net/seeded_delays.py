@@ -1,13 +1,13 @@
-"""Delays threads on purpose, so that tests meet orders of events that are otherwise rare (`scripts/races`).
+"""Delays threads on purpose, so that tests hit rare interleavings (`scripts/races`).
 
 The code calls `delay` at a few kinds of places, such as the start of a thread. For each thread and each kind of place,
-the seed decides whether the thread is *slow* there. A slow thread often sleeps there for a random time, and any other
-never does.
+the seed decides whether the thread is *slow* there. A slow thread often sleeps there for a random time, and other
+threads never do.
 
 The delays are off unless the environment variable `TEST_DELAY_SEED` is set, which child processes inherit. Callers
 check `is_on` first, so the delays cost nothing then.
 
-A seed fixes the delays, but not the scheduling of the system, so it makes a failure likely to return, not certain.
+A seed fixes the delays, but not OS scheduling, so a failure is likely but not certain to reproduce.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ SLOW_SHARE = 0.3
 
 
 class Place(NamedTuple):
-    """A kind of place that threads pass."""
+    """A kind of point in the code where threads can be delayed."""
 
     name: str
     probability: float

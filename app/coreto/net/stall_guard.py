@@ -1,8 +1,8 @@
 """Reads a role's sockets while the role's own thread waits for a slow disk (see `net.backlog`).
 
-The role wraps each write in `with stall_guard:`, and uses no socket inside that block. A second thread looks a few
+The role wraps each write in `with stall_guard:`, and uses no socket inside that block. A second thread checks a few
 times a second whether one write has lasted too long. If so, it moves the arriving messages out of ZeroMQ's queues, most
-of which have no limit, into the sockets' *backlogs*, which have one. The role handles them after the write.
+of which have no limit, into the sockets' *backlogs*, which are bounded. The role handles them after the write.
 """
 
 from __future__ import annotations

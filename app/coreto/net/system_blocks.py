@@ -1,9 +1,10 @@
 """Advice for users whose operating system blocks Coreto. Each `…_advice` function returns a sentence, or "" if its
 block cannot be the cause here. There are three blocks:
 
-- Windows asks once whether a program may accept connections. If the user cancels, or is no administrator, it creates a
-  *block rule* for that program, which beats every rule that allows a port (Microsoft Learn, "Windows Firewall rules").
-- *Smart App Control* of Windows may refuse to run programs and libraries that are not signed.
+- Windows asks once whether a program may accept connections. If the user cancels, or is not an administrator, it
+  creates a *block rule* for that program, which overrides every rule that allows a port (Microsoft Learn, "Windows
+  Firewall rules").
+- Windows *Smart App Control* may refuse to run programs and libraries that are not signed.
 - macOS lets a program connect to other computers nearby only with the *Local Network* permission.
 """
 

@@ -6,7 +6,7 @@ connection instead. If there are too many, it *throttles* the connection:
 
 1. We attach a filter to the connection's socket, which makes the kernel drop all its incoming data.
 2. The client's TCP gets no acknowledgement, so it keeps the data and retries. The client's own queue fills, as if
-   nobody read. Our libzmq sees only a quiet connection.
+   nobody were reading. Our libzmq sees only a quiet connection.
 3. When the backlog has shrunk, `release` removes the filter. The next retry gets through, so nothing is lost.
 
 Only Linux has such filters. On macOS we close the connection instead, once the backlog's memory is full. On Windows we

@@ -1,8 +1,8 @@
-"""The one way to start a thread: in a group, whose owner stops it, joins it and learns of its failure.
+"""The only way to start a thread: in a group, whose owner stops it, joins it and is notified if it fails.
 
 If a thread raises an exception, the group calls the owner's `on_failure`. The default is `escalate`, which passes the
-failure to `threading.excepthook`. In Coreto's own program, that hook shuts everything down with one sentence for the
-user (see `launcher.program.signals`). A program that imports Coreto keeps its own hook.
+failure to `threading.excepthook`. In Coreto's own program, that hook shuts everything down with a one-line error
+message (see `launcher.program.signals`). A program that imports Coreto keeps its own hook.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ Thread = threading.Thread  # noqa: TID251
 
 
 class ThreadError(CrashError):
-    """Says which thread has died, and why. The exception has been logged, and is the `__cause__`."""
+    """Reports which thread crashed, and why. The exception has been logged, and is the `__cause__`."""
 
     def __init__(self, name: str, error: BaseException) -> None:
         reason = explain(error)

@@ -1,12 +1,12 @@
 """Lets the roles of one process run their turns one after another (docs/design/hot-path.md).
 
-Python's threads share one interpreter lock, and give it up at each call of ZeroMQ or SQLite. With two busy roles, the
+Python's threads share one interpreter lock, and release it on every ZeroMQ or SQLite call. With two busy roles, the
 system then switches threads several times for each message. A role that waits for the turn lock does not compete.
 
 The lock protects no data; it only saves time. So a role that has waited too long goes ahead, and replaces the lock with
 a new one. The slow role keeps the old lock, for which nobody waits any more.
 
-A role that has no input, only work left over from its last turn, is more patient. Otherwise three servers with queued
+A role that has no input, only work left over from its last turn, waits longer. Otherwise three servers with queued
 reads would take the GIL from a busy broker at each of its ZeroMQ calls, and stretch its turn to seconds.
 
     wait for input -> `begin` -> handle it -> (`suspended`: sync the disk) -> send replies -> `end` -> wait for input
@@ -54,7 +54,7 @@ class TurnLock:
 
 
 class TurnTaker:
-    """One role's use of a `TurnLock`; only for the thread of that role."""
+    """One role's handle on a `TurnLock`. Use it only from that role's thread."""
 
     def __init__(self) -> None:
         self.shared_lock: TurnLock | None = None

@@ -1,4 +1,4 @@
-"""Reads and writes dates and times."""
+"""Parses and formats dates and times."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SPAN_SECONDS = 60.0
 
 
 class MomentError(ValueError):
-    """Raised if a text is not a date or time."""
+    """Raised if a string is not a date or time."""
 
 
 def read_moment(text: str) -> float:

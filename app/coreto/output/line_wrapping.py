@@ -1,7 +1,7 @@
 """Wraps text between words. Every other module wraps through this one.
 
-People copy links, paths and commands, so none of them gets a line break: one that is wider than the terminal has a line
-of its own, and the terminal folds it.
+People copy links, paths and commands, so none of them gets a line break: one that is wider than the terminal gets its
+own line, which the terminal soft-wraps.
 
 Each continuation line of a message begins with a mark. Without it, the rest of a long message could look like another
 message.

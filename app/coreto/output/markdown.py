@@ -1,7 +1,8 @@
 """Converts pages of the manual from Markdown to plain text, for reading in a terminal.
 
-Only the Markdown of Coreto's own manual is understood. `_BLOCK` splits a page into blocks, and the name of the group
-that matched is the kind of the block (`typed` is a fenced code block). Links and emphasis are reduced to their text.
+Only the Markdown subset used in Coreto's own manual is understood. `_BLOCK` splits a page into blocks, and the name of
+the group that matched is the kind of the block (`typed` is a fenced code block). Links and emphasis are reduced to
+their text.
 """
 
 from __future__ import annotations

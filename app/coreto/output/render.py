@@ -3,7 +3,7 @@
 A line is a sequence of fragments, each with the name of a style (see `styles`). The `paint` functions return such
 lines, and the `render` functions return plain strings.
 
-A message consists of stamps (time and Lamport value), marks, the speaker and the text:
+A message consists of stamps (time and Lamport timestamp), marks, the speaker and the text:
 
     12:00:05 [for you] geral <ana> oi, bia
 """

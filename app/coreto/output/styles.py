@@ -1,4 +1,4 @@
-"""The styles in a terminal, and the colour of each user name.
+"""Terminal styles, and the colour of each user name.
 
 Every colour is one of the 256 that nearly all terminals have. Its contrast is at least 4 : 1 on white and on black.
 """

@@ -27,7 +27,7 @@ from coreto.core.health.observations import Processes
 
 
 class MessageFlags(Protocol):
-    """What the servers say about a stored message."""
+    """The flags that the servers report for a stored message."""
 
     @property
     def by_teacher(self) -> bool:

@@ -2,8 +2,8 @@
 
 - The user may have *joined* many conversations, and one of them is *open*. To *follow* a channel is to subscribe to it.
 - Only a prompt on the computer of `coreto up` has `control`, the connection for injecting faults.
-- A *check* asks the cluster for its state (`cluster.watcher`). A *notice* is a sentence that the prompt shows by
-  itself, between the results of commands (`cluster.notices`).
+- A *check* asks the cluster for its state (`cluster.watcher`). A *notice* is a sentence that the prompt shows
+  automatically, between the results of commands (`cluster.notices`).
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class ChatSession:
     In a terminal, several threads use this object. Shared data is either immutable and replaced as a whole, or
     protected by a lock.
 
-    It begins in `Mode.TERMINAL` if `interactive` is true, and else in `Mode.SCRIPT`.
+    It begins in `Mode.TERMINAL` if `interactive` is true, and otherwise in `Mode.SCRIPT`.
     """
 
     def __init__(self, chat: ChatConnection, *, interactive: bool = False) -> None:

@@ -24,8 +24,7 @@ more."""
 
 
 class Spool:
-    """The lines of a journal, without its header, in a file that the system deletes even after a crash. May be used
-    from any thread."""
+    """The lines of a journal, without its header, in a file that the system deletes even after a crash. Thread-safe."""
 
     def __init__(self, bytes_max: int = FILE_BYTES_MAX) -> None:
         self._file: IO[bytes] = tempfile.TemporaryFile(prefix="coreto-")  # noqa: SIM115 -- closed in `close`

@@ -1,8 +1,9 @@
 """Records the messages of the broker and the servers as `Sent` and `Received` events (docs/design/journal.md).
 
 The driver of a role, real or simulated, calls a method here for each message that comes in (`from_…`) or goes out
-(`to_…`). Both ends compute the same message id (see `wire.message_ids`), by which a diagram draws the arrow between
-them. The id is empty if the other end records nothing, as clients do. A *stamp* is the Lamport value in a message.
+(`to_…`). Both ends compute the same message id (see `wire.message_ids`), which a diagram uses to draw the arrow between
+them. The id is empty if the other end records nothing, as is the case for clients. A *stamp* is the Lamport timestamp
+in a message.
 
 Heartbeats are left out, except during the recorder's `HeartbeatWindow`. The broker's `Echo` and `Overdue` are never
 recorded.

@@ -1,7 +1,7 @@
 """The broker's socket for external servers: plain REP servers that are not part of Coreto.
 
-They all connect to one DEALER, which sends each request to the next of them. `ExternalDispatch`, a state machine,
-decides which requests go there, and remembers the client that waits for each. This file only moves messages.
+They all connect to one DEALER, which sends each request to the next server in turn. `ExternalDispatch`, a state
+machine, decides which requests go there, and remembers the client that waits for each. This file only moves messages.
 """
 
 from __future__ import annotations

@@ -7,11 +7,11 @@
 
 - The thread of `ProxyRole` is inside libzmq's function `zmq_proxy_steerable`. One call of that function is a *run*.
   During a run the thread obeys only libzmq's own commands, such as TERMINATE, on its control socket.
-- `TcpRelay` does what needs Python. libzmq's proxy cannot detect an *endless message*: one whose frames keep arriving
-  until the memory is full (see `net.connection_limiter`). So publishers on TCP connect to a socket of `TcpRelay`, which
-  also watches the subscribers' port.
+- `TcpRelay` handles the work that needs Python. libzmq's proxy cannot detect an *endless message*: one whose frames
+  keep arriving until memory runs out (see `net.connection_limiter`). So publishers on TCP connect to a socket of
+  `TcpRelay`, which also watches the subscribers' port.
 
-The fault `/pause` does not rely on libzmq's commands PAUSE and RESUME, because version 4.3.5 ignores PAUSE, and pauses
+The `/pause` fault does not rely on libzmq's commands PAUSE and RESUME, because version 4.3.5 ignores PAUSE, and pauses
 on RESUME. So a pause ends the run but keeps the sockets, and a resume begins a new run:
 
 1. The caller's thread stops the forwarding, reads libzmq's counters, sends TERMINATE, and waits (`_pause_forwarding`).
@@ -62,7 +62,7 @@ BYTE_COUNT_RESET_SECONDS = 3600.0
 
 
 class TcpRelay(Role):
-    """A thread beside libzmq's proxy, for the jobs that libzmq cannot do.
+    """A thread alongside libzmq's proxy, for the jobs that libzmq cannot do.
 
     It receives publications over TCP and passes them on, and it reports how many publications were sent. It also closes
     the connections of subscribers if there are too many, or if one sends an endless message.

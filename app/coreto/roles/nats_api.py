@@ -6,7 +6,7 @@ use this module through `nats_stream`, and the launcher through `nats_offline`.
 
 NATS elects one of its own servers as the *leader* of a stream; that is not Coreto's coordinator. Only the leader is
 sure to have the last message. A *direct* read may be answered by any NATS server with a copy, even one that is behind.
-So messages are fetched directly, but `inspect` asks the leader before it calls a message missing.
+So messages are fetched directly, but `inspect` asks the leader before it reports a message as missing.
 
 A problem is returned as a `Sentence` with a code such as "stream_gap". Its text is in `texts.error_sentences`.
 """

@@ -1,8 +1,8 @@
-"""Works on the NATS stream that holds a cluster's log, while none of Coreto's servers runs.
+"""Works on the NATS stream that holds a cluster's log, while none of Coreto's servers is running.
 
 The launcher checks the stream before a start (`describe`). `coreto move-log` fills a new stream (`write`), or copies a
-stream back to the disks (`read`). These methods block: each runs an event loop of its own, and retries failed requests.
-`nats_api` explains streams, bookmarks, and the codes of problems such as "stream_gap".
+stream back to the disks (`read`). These methods block: each runs its own event loop, and retries failed requests.
+`nats_api` explains streams, bookmarks, and problem codes such as "stream_gap".
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class NoStreamError(ExplainedError):
 
 
 class RetryLimits(NamedTuple):
-    """For how many seconds a request is repeated."""
+    """How long a request is retried, in seconds."""
 
     seconds: Mapping[str, float]
     """The limit for each of these problems, by its code; 0 means no retry."""

@@ -1,4 +1,4 @@
-"""Decides which problem of the NATS stream a server reports to the user. Most problems pass by themselves in a moment.
+"""Decides which NATS stream problem a server reports to the user. Most problems are transient.
 
 A problem is a `Sentence` with a code such as "stream_gap" (see `nats_api.inspect`). `nats_stream` finds it in two ways:
 
@@ -35,14 +35,14 @@ instead."""
 
 
 class ProblemReport(NamedTuple):
-    """Says that a problem of the stream has begun, or is over."""
+    """Reports that a stream problem has started or ended."""
 
     problem: Sentence | None
     """None if the stream works again."""
 
 
 class ProblemFilter:
-    """Decides which problem to report: one that has lasted, or else a recent refusal."""
+    """Decides which problem to report: a persistent one, or else a recent refusal."""
 
     def __init__(self) -> None:
         self.suspected = ""

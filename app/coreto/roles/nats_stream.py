@@ -3,7 +3,7 @@
 Here a *message* is one record of the stream, with batches of log entries; its `seq` counts those records, not entries.
 "The server" is Coreto's, and never a NATS server.
 
-The client library of NATS needs an event loop, so it runs in a separate thread, which has three tasks:
+The NATS client library needs an event loop, so it runs in a separate thread, which has three tasks:
 
 - Append the server's entries to the stream.
 - Read the stream, and pass each message in order to the server's thread, through an inproc socket. NATS publishes a

@@ -5,7 +5,7 @@ would lose its publications without noticing. This class watches the socket's *m
 reports when the connection opens or breaks. The server passes the result to its node.
 
 A connection that dies without being closed is reported too, within seconds: by ZeroMQ's heartbeats if the cluster has a
-key, and otherwise by a timeout of TCP (see `net.sockets.connected_socket`).
+key, and otherwise by a TCP timeout (see `net.sockets.connected_socket`).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Finds out who sent a client's request. The result is its *source*, which moderation and rate limits rely on.
 
-The teacher's programs share a secret, and prove it in the routing id of their connections (see `net.owner_secret`).
+The teacher's programs share a secret, and prove it through their connections' routing ids (see `net.owner_secret`).
 
 | connection | source |
 |---|---|

@@ -11,7 +11,7 @@ An *incarnation* is one start from the data on the disk, with a new state machin
 when it finds damage in the log, and whenever the data has been replaced: after a repair, after a snapshot, and after
 damaged tables were discarded.
 
-The last two sections serve optional features, and can be skipped at first: a log in a NATS stream, and a lab.
+The last two sections serve optional features, and can be skipped on a first reading: a log in a NATS stream, and a lab.
 """
 
 from __future__ import annotations

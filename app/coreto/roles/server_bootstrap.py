@@ -2,12 +2,12 @@
 
 Both phases end when the server knows its bootstrap record. Until then it refuses all requests.
 
-- `Founding` (`--genesis N`): register at the reference, until N servers have. An external reference does not say who
-  they are; then the servers announce themselves to each other through the proxy.
+- `Founding` (`--genesis N`): register with the reference, and wait until N servers have done so. An external reference
+  does not say who they are; then the servers announce themselves to each other through the proxy.
 - `Joining`: get the list of servers from the reference, and ask those about their cluster.
 
-The state machines `ClusterBootstrap` and `ClusterDiscovery` decide; the classes here carry their messages. `ServerRole`
-calls `turn` until `bootstrap_record` is set, and then stores that record.
+The state machines `ClusterBootstrap` and `ClusterDiscovery` make the decisions; the classes here carry their messages.
+`ServerRole` calls `turn` until `bootstrap_record` is set, and then stores that record.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class WithoutCluster:
 
 
 class Founding(WithoutCluster):
-    """Waits until all first servers of a new cluster are known (rule M0 of docs/design/replication.md)."""
+    """Waits until all founding servers of a new cluster are known (rule M0 of docs/design/replication.md)."""
 
     def __init__(
         self, name: str, replica: str, cluster_size: int, sockets: ServerSockets, catalogue: Catalogue

@@ -8,7 +8,7 @@ So the peer port carries three kinds of messages, which `from_peer_port` tells a
 
 - messages of the servers' own protocol, such as votes and log entries;
 - requests in the course protocol, which get a reply;
-- in a lab, the messages with which machines agree on the first machine (see `core.take_over`): the question
+- in a lab, the messages that machines use to agree on the first machine (see `core.take_over`): the question
   `WHOM_DO_YOU_FOLLOW`, and the call to follow another machine, which needs the teacher's key.
 """
 

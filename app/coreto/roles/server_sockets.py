@@ -12,8 +12,8 @@
 | `ExternalPeers`: a DEALER for each | any server | requests in the course protocol, such as `clock` |
 
 The phases of a server (`server_phases`, `server_bootstrap`) reach all of these through `ServerSockets`. The sockets to
-the peers, the brokers, the reference and the proxy are wrapped in *links*, through which injected network faults act
-(see `net.links`).
+the peers, the brokers, the reference and the proxy are wrapped in *links*, which apply injected network faults (see
+`net.links`).
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Injects faults into a server's disk: slow writes, a full disk, or a crash around the next write to the log.
 
-The command of a fault (see `faults.roles`) sets one of the attributes `slow_seconds`, `is_full` and `cut`. `Serving`
-calls the methods at the right moments, and they then sleep, raise an error, or end the server's thread.
+A fault command (see `faults.roles`) sets one of the attributes `slow_seconds`, `is_full` and `cut`. `Serving` calls the
+methods at the right moments, and they then sleep, raise an error, or end the server's thread.
 
-`cut` is the moment of the crash, as in `/kill s3 --at after-persist`. In the order of time:
+`cut` is the moment of the crash, as in `/kill s3 --at after-persist`. In chronological order:
 
 | `cut` | the server dies |
 |---|---|

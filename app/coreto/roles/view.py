@@ -3,7 +3,7 @@
     servers -> proxy -> view -> the view's subscribers          (subscriptions flow the other way)
 
 The base class, `GuardedProxyRole`, already translates into a dialect and serves subscribers. This class changes only
-where the publications come from: it subscribes at the proxy, instead of waiting for publishers to connect.
+where the publications come from: it subscribes to the proxy, instead of waiting for publishers to connect.
 """
 
 from __future__ import annotations

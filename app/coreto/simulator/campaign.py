@@ -1,6 +1,6 @@
 """Runs a *campaign*: many random simulations, one for each seed, in several processes (`coreto simulate`).
 
-It also sums up their results, and saves a failed run, with fewer faults (`shrink`), in a file that can be replayed.
+It also summarises their results, and saves a failed run, with fewer faults (`shrink`), in a file that can be replayed.
 """
 
 from __future__ import annotations

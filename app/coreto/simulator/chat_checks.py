@@ -89,7 +89,7 @@ def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation])
 
 
 class _Refusal(NamedTuple):
-    """A refused write. The coordinator judged it when its log ended between `first_index` and `last_index`."""
+    """A refused write. The coordinator checked it when its log ended between `first_index` and `last_index`."""
 
     first_index: int
     last_index: int
@@ -97,7 +97,7 @@ class _Refusal(NamedTuple):
 
 
 class _Refusals:
-    """The writes that were refused because of a decision of the teacher.
+    """The writes that were refused because of one of the teacher's decisions.
 
     Each is *explained* if that decision was in force at some moment between its request and its reply.
     """

@@ -1,7 +1,8 @@
-"""A second, simple chat: it executes committed commands, so that the checkers know what each reply should say.
+"""A simple reference model of the chat. It executes committed commands, so that the checkers know what each reply
+should contain.
 
-It shares no code with `core.chat`. A channel is an object here, so its members and messages cannot stay behind when
-it gets another name.
+It shares no code with `core.chat`. A channel is an object here, so its members and messages cannot be left behind when
+it is renamed.
 
 A command may be in the log more than once, because requests are retried. So call `is_new` first, and `execute` only if
 it returns True.

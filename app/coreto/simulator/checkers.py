@@ -1,4 +1,4 @@
-"""Checks the invariants of replication while a virtual cluster runs: on messages, replies, publications and disks.
+"""Checks the replication invariants while a virtual cluster runs: on messages, replies, publications and disks.
 
 The checkers see all servers at once. The first server that commits an index defines the entry there (`committed`), and
 everything later is compared with that. The first violation ends the run. I1, I2, … are the numbers of the invariants in

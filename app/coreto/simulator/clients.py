@@ -176,8 +176,8 @@ class SessionClient(_Client):
 class Subscriber:
     """Uses the real client's `Inbox` to subscribe to channels and direct messages, and records what it delivers.
 
-    The inbox takes a publication only as a hint, and asks for the messages with `history` requests (a `Fetch`). After a
-    channel is renamed, the subscriber follows the new name. It keeps the old one too, which another channel may take.
+    The inbox treats a publication only as a hint, and asks for the messages with `history` requests (a `Fetch`). After
+    a channel is renamed, the subscriber follows the new name. It keeps the old one too, which another channel may take.
     """
 
     def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:

@@ -3,8 +3,8 @@
 Servers, broker and reference behave the same in every virtual cluster. A subclass of `Cluster` decides *when* something
 happens: at random (`random_cluster`), or by the commands of a script (`script_stage`).
 
-A *link* is the id of a server's connection to the broker, such as `s1/3` after its third start. The *stream* stands for
-NATS JetStream, in the runs in which that holds the log.
+A *link* is the id of a server's connection to the broker, such as `s1/3` after its third start. The *stream* simulates
+NATS JetStream, in runs that keep the log there.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Client(Protocol):
 
 
 class ServerPort(Protocol):
-    """What the network needs of a server (`simulator.server`)."""
+    """What the network needs from a server (`simulator.server`)."""
 
     address: str
     link: bytes
@@ -84,7 +84,7 @@ class ServerPort(Protocol):
 
 
 class BrokerPort(Protocol):
-    """What the network and the faults need of the broker (`simulator.broker`)."""
+    """What the network and the faults need from the broker (`simulator.broker`)."""
 
     @property
     def is_up(self) -> bool: ...
@@ -101,7 +101,7 @@ class BrokerPort(Protocol):
 
 
 class ReferencePort(Protocol):
-    """What the network and the faults need of the reference (`simulator.reference`)."""
+    """What the network and the faults need from the reference (`simulator.reference`)."""
 
     @property
     def is_up(self) -> bool: ...

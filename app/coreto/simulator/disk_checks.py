@@ -1,4 +1,4 @@
-"""The step checks that outlast a server's restarts: those of its disk and of its repairs (see `step_checks`)."""
+"""The step checks that persist across a server's restarts: those for its disk and log repairs (see `step_checks`)."""
 
 from __future__ import annotations
 

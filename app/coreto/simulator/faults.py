@@ -1,4 +1,4 @@
-"""Causes random faults: crashes, partitions, erased disks, wrong clocks and more.
+"""Injects random faults: crashes, partitions, erased disks, wrong clocks and more.
 
 Every fault has its own random generator, so omitting one fault (`Variant`) does not change the other faults. This makes
 it possible to shrink a failing run.
@@ -86,7 +86,7 @@ ALL_FAULTS = Variant()
 
 
 class Faults:
-    """Causes faults until `calm` is called."""
+    """Injects faults until `calm` is called."""
 
     def __init__(self, cluster: SeededCluster, variant: Variant) -> None:
         self._cluster = cluster
@@ -394,7 +394,7 @@ class Churn:
 
 
 class ClockFaults:
-    """Causes clock errors until `calm` is called."""
+    """Injects clock errors until `calm` is called."""
 
     def __init__(self, cluster: SeededCluster) -> None:
         self._cluster = cluster

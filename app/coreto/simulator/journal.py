@@ -1,7 +1,7 @@
-"""Writes what happens in a virtual cluster as the same events that a real cluster reports.
+"""Records what happens in a virtual cluster as the same events that a real cluster reports.
 
 Recording draws no random number and schedules nothing, so a run is the same with and without a journal. Times are
-virtual and ids are counted: the same seed or script always gives the same events.
+virtual and ids are sequential: the same seed or script always gives the same events.
 """
 
 from __future__ import annotations

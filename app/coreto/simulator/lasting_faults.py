@@ -1,7 +1,7 @@
-"""Leaves a fault in force, and checks how fast the chat is, and how often the coordinator changes.
+"""Leaves a fault active, then checks the chat's latency and how often the coordinator changes.
 
-A random run (`run`) ends all faults before it demands progress, so it cannot see a cluster that stays slow. These are
-the invariants L3, L5 and L6 of docs/design/replication.md. A seed chooses the fault, its server and its strength.
+A random run (`run`) ends all faults before it requires progress, so it cannot see a cluster that stays slow. These are
+the invariants L3, L5 and L6 of docs/design/replication.md. A seed chooses the fault, its server and its severity.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ The rules under test (replication.md §7, "Protected names" and "Name requests")
   Direct messages to it are *private*: other readers get a placeholder instead of the text.
 - A device without the code sends `claim` with a new code, and gets four *digits* to show to the teacher.
 
-The teacher answers with a *decision*, an `action` of the service `moderate`:
+The teacher answers with a *decision*, an `action` of the `moderate` service:
 
 - `admit` gives each name to its claimant, unless there are several, or the owner has written since the claim. The
   earlier owner stays a *holder*: with the old code, that person can take the name back.
@@ -17,9 +17,9 @@ The teacher answers with a *decision*, an `action` of the service `moderate`:
 All rivals use the same few names, `CONTESTED`. The check replays the log in a model that shares no code with
 `core.chat`. It learns from the clients' records which code each request had, and which digits each claim got.
 
-Two fields of other modules are easy to misread. `operation.code` is no secret, but the status of a reply, such as "ok".
-`command.text` is the hash of the code in `protect`, `claim` and the decision `code`. In a message it is the message's
-text, which is unique here and so leads back to the client's operation.
+Two fields of other modules are easy to misread. `operation.code` is not a secret but the status of a reply, such as
+"ok". `command.text` is the hash of the code in `protect`, `claim` and the decision `code`. In a message it is the
+message's text, which is unique here and so leads back to the client's operation.
 """
 
 from __future__ import annotations
@@ -130,7 +130,7 @@ def _code_hash_of(operation: Operation) -> str:
 
 
 class _Holder(msgspec.Struct):
-    """Somebody who has a name, or can take it back."""
+    """Someone who owns a name or can reclaim it."""
 
     code_hash: str
     mail: set[int] = set()

@@ -1,4 +1,4 @@
-"""The processor of a virtual server: decides when the server may run."""
+"""A virtual server's CPU, which determines when the server can run."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ RUNNING_SECONDS = 0.03
 
 
 class Processor:
-    """By default it is infinitely fast, and always free."""
+    """A virtual CPU. By default it is infinitely fast and never busy."""
 
     def __init__(self) -> None:
         self.stop_seconds = 0.0

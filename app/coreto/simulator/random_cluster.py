@@ -1,7 +1,7 @@
 """A virtual cluster with random faults: messages are late, lost, duplicated or reordered, and disks are slow.
 
-This module decides the fate of each single message, with the probabilities of the run's `Profile`. Crashes, partitions
-and other larger faults come from `faults`, and `run` puts both together with clients.
+This module decides the fate of each message, with the probabilities of the run's `Profile`. Crashes, partitions and
+other larger faults come from `faults`, and `run` puts both together with clients.
 """
 
 from __future__ import annotations

@@ -8,8 +8,8 @@ replaces methods and constants of `core` with deliberately wrong ones while the 
 names, and why the replacement affects the whole process.
 
 Each `replace` or `@instead` below registers one wrong replacement; its comment or its function's name says what the
-servers then do. Its first argument is the name of the rule that is lost, and a rule may need several replacements. A
-name that begins with a code, such as D1 or E2, refers to that rule in docs/design/replication.md. Scripts and puzzles
+servers then do. Its first argument is the name of the rule that it disables, and a rule may need several replacements.
+A name that begins with a code, such as D1 or E2, refers to that rule in docs/design/replication.md. Scripts and puzzles
 name their rule in a line `# mutation: NAME`.
 """
 

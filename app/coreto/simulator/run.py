@@ -1,4 +1,4 @@
-"""Runs one random simulation, which a seed determines: first with faults, then a *calm* phase without any.
+"""Runs one seeded random simulation: first with faults, then a *calm* phase without any.
 
 The first phase tests safety: requests are allowed to fail, but every reply must be correct. The second phase tests
 liveness: every role is running, and the network works. Within a time limit there must be one coordinator, every server
@@ -6,8 +6,8 @@ must have applied all committed entries, a new write must succeed, and every sub
 (replication.md §13).
 
 `checkers` watches the servers during the run. The methods `_judge_…` here check the clients' records at its end. An
-*operation* is one request of a client, with its reply. A violation carries the code of its invariant (I8, L1, …) or
-rule (M1, M5) in docs/design/replication.md.
+*operation* is one client request, with its reply. A violation carries the code of its invariant (I8, L1, …) or rule
+(M1, M5) in docs/design/replication.md.
 """
 
 from __future__ import annotations

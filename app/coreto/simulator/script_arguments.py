@@ -1,7 +1,7 @@
-"""Reads the arguments of the commands of protocol scripts (`script_commands`).
+"""Parses the arguments of protocol script commands (`script_commands`).
 
-A function `…_in` returns what its words name, such as a server of the script's cluster (the `Stage`). If the words are
-wrong, it raises `UsageError` with a sentence for the script's author.
+Each `…_in` function returns the object that its words refer to, such as a server of the script's cluster (the `Stage`).
+If the words are wrong, it raises `UsageError` with a message for the script's author.
 
 An epoch is written `3.s1`: counter 3, begun by s1. `3.s1/7` is the log position of entry 7, written in that epoch.
 """

@@ -1,6 +1,6 @@
-"""The commands of protocol scripts, one function for each (docs/design/scripts.md is their manual).
+"""Protocol script commands, one function each (documented in docs/design/scripts.md).
 
-A script steers a virtual cluster, the `Stage`, in which no message arrives and no time passes without a command:
+A script controls a virtual cluster, the `Stage`, in which no message arrives and no time passes without a command:
 
     stage 3             three servers: s1, s2, s3
     run 1               let one second pass, and deliver all messages

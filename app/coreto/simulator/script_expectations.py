@@ -1,4 +1,4 @@
-"""Checks the command `expect` of a protocol script against the state of the script's virtual cluster, the `Stage`.
+"""Checks a protocol script's `expect` commands against the state of the script's virtual cluster, the `Stage`.
 
 The first word after `expect` is the subject (docs/design/scripts.md lists all forms):
 
@@ -27,7 +27,7 @@ ROWS_MAX = 1_000_000
 
 
 class ExpectationError(AssertionError):
-    """Raised if an `expect` of a script is not met."""
+    """Raised if a script's `expect` fails."""
 
     def __init__(self, actual: Line) -> None:
         self.actual = actual

@@ -70,7 +70,7 @@ class ServerView(msgspec.Struct, frozen=True):
 
 
 class Message(msgspec.Struct, frozen=True):
-    """A message on its way."""
+    """A message in flight."""
 
     source: str
     target: str

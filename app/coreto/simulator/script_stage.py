@@ -1,8 +1,8 @@
-"""A stage: a virtual cluster in which nothing happens without a command of the script.
+"""A stage: a virtual cluster in which nothing happens without a script command.
 
 The stage runs the same state machines as real servers. Their messages wait in `Links`, their writes wait at the disk,
 and their timers expire only while the script lets time pass. So a script can produce exactly the order of events that a
-rule protects against; random runs rarely produce this order. The checkers of the simulator check every step.
+rule protects against; random runs rarely produce this order. The simulator's checkers verify every step.
 
 Some messages arrive without a command: client requests, their replies, and the HELLO messages of servers that have just
 started.
@@ -75,7 +75,7 @@ WINDOW = 1
 
 
 class QueuedMessage(msgspec.Struct, eq=False):
-    """A message on its way."""
+    """A message in flight."""
 
     source: str
     target: str
@@ -155,7 +155,7 @@ class MidpointRandom(random.Random):
 class IncarnationRandom(MidpointRandom):
     """Like `MidpointRandom`, except for the first number, which is different each time a server starts.
 
-    The server makes a nonce of that number, by which its peers tell two starts apart (`peer_memory`).
+    The server uses that number as a nonce, so that its peers can tell restarts apart (`peer_memory`).
     """
 
     def __init__(self, number: int) -> None:

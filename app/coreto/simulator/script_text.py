@@ -58,7 +58,7 @@ ROLE_NAMES = (
 
 
 class Line(msgspec.Struct, frozen=True):
-    """A line of output before its translation: a message, and the values of its placeholders."""
+    """An untranslated line of output: a message, and the values of its placeholders."""
 
     message: str
     fields: tuple[tuple[str, Line | str | int], ...] = ()

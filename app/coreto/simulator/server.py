@@ -1,7 +1,7 @@
 """A virtual server: drives the real state machines with a virtual disk, in a virtual `Cluster`.
 
 It stands in for the real driver in `roles`. Input waits in `_inputs` until the next turn, which hands it to the `Node`
-and performs the node's effects. A write waits in `_unsynced` until its virtual sync is over, so a crash can lose it.
+and performs the node's effects. A write waits in `_unsynced` until its virtual sync completes, so a crash can lose it.
 The server reports what it does to the `Checkers`, which test the invariants.
 
 An *incarnation* lasts from one reading of the disk (`_boot`) to the next. A crash ends it, but the server also begins a

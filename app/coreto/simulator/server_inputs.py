@@ -22,7 +22,7 @@ class ConnectionBroken(msgspec.Struct, frozen=True):
 
 
 class Synced(msgspec.Struct, frozen=True):
-    """Reports that a server's write is on disk, for a script's output (`Cluster.show`). It is no `Input`."""
+    """Reports that a server's write is on disk, for a script's output (`Cluster.show`). It is not an `Input`."""
 
     persist: Persist
 
@@ -40,7 +40,7 @@ class ListReply(msgspec.Struct, frozen=True, tag="listed"):
 
 
 class MembersReply(msgspec.Struct, frozen=True):
-    """A server's reply to a new server that searches for its cluster."""
+    """A server's reply to a new server that is searching for its cluster."""
 
     data: dict[str, Any]
 
@@ -55,7 +55,7 @@ class DirectRequest(msgspec.Struct, frozen=True):
 
 
 class StreamChanged(msgspec.Struct, frozen=True):
-    """Notifies a server of new messages in the NATS stream, in a run in which that holds the log."""
+    """Notifies a server of new messages in the NATS stream, in runs that keep the log there."""
 
 
 Input = (

@@ -1,4 +1,4 @@
-"""Checks that a majority on slow links commits in time, although one of its servers is far behind.
+"""Checks that a majority on slow links commits in time, even though one of its servers is far behind.
 
 This is the invariant L4 of docs/design/replication.md, and the last phase of a random run with limited bandwidth:
 

@@ -1,4 +1,4 @@
-"""Tests the rules by which a lab replaces its *first machine*, which runs the broker and gives the teacher's rights.
+"""Tests the rules by which a lab replaces its *first machine*, which runs the broker and grants teacher rights.
 
 It drives the state machines of `core.take_over` in virtual time. The terms are those of docs/design/take-over.md:
 
@@ -7,10 +7,10 @@ It drives the state machines of `core.take_over` in virtual time. The terms are 
   *calls* those that must follow another description, or steps down if it finds that it was replaced.
 - A server that connects to a first machine gets that machine's description as a *greeting*.
 
-A run has two phases. First, machines crash, return, change their address and take over, also two at once, while
+A run has two phases. First, machines crash, return, change their address and take over (sometimes two at once) while
 messages are late or lost. Then the network heals and every machine returns. At the end, all must follow the machine
 with the highest generation. The checks read only what the effects have done: disks, connections and running brokers.
-The replicated log is left out, because no rule of the take-over reads it.
+The replicated log is left out, because no take-over rule reads it.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ TIMER_MIN = 0.0005
 class VirtualRole(ABC):
     """A server or the broker of a virtual cluster, which has no thread and no loop.
 
-    New input or an expired alarm schedules one call of `_turn`, which stands for one iteration of a real role's loop.
+    New input or an expired alarm schedules one call of `_turn`, which represents one iteration of a real role's loop.
     """
 
     def __init__(self, cluster: Cluster, name: str = "") -> None:

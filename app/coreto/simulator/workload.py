@@ -1,4 +1,4 @@
-"""Draws the requests that the clients send in a random run: writes, reads, and the teacher's moderation.
+"""Generates the requests that the clients send in a random run: writes, reads, and the teacher's moderation.
 
 Together with those of `name_rivals`, they include every kind of command in the log, and every read of the chat.
 """

@@ -1,6 +1,6 @@
 """Finds the damaged ranges of the log on disk, so that a repair can fetch them again from other servers.
 
-Each row of the table `log` holds one batch: the entries `first` to `last`. It also holds h(last), where h(i) is the
+Each row of the `log` table holds one batch: the entries `first` to `last`. It also holds h(last), where h(i) is the
 chain hash of the log: the CRC-32 of the bytes of all entries from 1 to i. A row is *trusted* if it passes three checks:
 
 1. Its own checksum, which covers every column, is correct. Such a row is *intact*.
@@ -14,7 +14,7 @@ which of the two, so the range includes both.
     rows: [1-3] [4-6] [7-9]    [4-6] has a wrong checksum, or is missing:     4 to 6 are damaged
                                [7-9] is intact, but does not continue h(6):   4 to 9 are damaged
 
-Missing rows at the end would leave no gap. So the one row of the table `log_end` records where the log should end.
+Missing rows at the end would leave no gap. So the one row of the `log_end` table records where the log should end.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _MASK_32 = 0xFFFFFFFF
 
 
 class Row(NamedTuple):
-    """A row of the table `log`. In a damaged row, any column might be wrong or None."""
+    """A row of the `log` table. In a damaged row, any column might be wrong or None."""
 
     first: int
     entry_count: int

@@ -4,9 +4,9 @@ Each file is used by only one thread, in write-ahead mode. `synchronous=FULL` ma
 are on the disk. A server acknowledges a write only after that. A failed sync is fatal: the content of the disk is then
 unknown, and a second sync might report a false success (Rebello et al., ATC 2020).
 
-There are two kinds of errors. A `DiskError` is SQLite's own, and has no text for users. `unusable` turns it into a
-`StoreError`, which has one, and `explain` into the reason for which a running role halts. A *remedy* is the advice at
-the end of such a text, such as to wipe the server; it depends on who else has the data.
+There are two kinds of errors. A `DiskError` is SQLite's own, and has no user-facing message. `unusable` turns it into a
+`StoreError`, which has one, and `explain` into a running role's halt reason. A *remedy* is the advice at the end of the
+message, such as wiping the server; it depends on who else has the data.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ derived from that log.
 
 Every entry keeps its index, and every message must keep its number. That needs care, because a client's retry can be in
 the log too, and is skipped only if it has the same id *and the same text* as an earlier entry. If erasing changed which
-texts are equal, other entries would be skipped, and later messages would get other numbers. So equal texts get equal
-placeholders, and different texts different ones: a placeholder contains the index at which its text came first.
+texts are equal, different entries would be skipped, and later messages would be renumbered. So equal texts get equal
+placeholders, and different texts different ones: a placeholder contains the index at which its text first appeared.
 
     index 7: "hi"    index 8: "secret"    index 9: "secret" (a retry)    ->    "hi", ERASED + "8", ERASED + "8"
 """

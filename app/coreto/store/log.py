@@ -1,10 +1,10 @@
 """Stores the replicated log in SQLite. Each row holds the bytes of one *batch*: consecutive entries of one epoch.
 
-Three things reveal damage (`damage` has the search):
+Three things reveal damage (`damage` does the scanning):
 
-- Each row has a checksum of its own.
+- Each row has its own checksum.
 - Its `chain`, the chain hash of the log up to its last entry, ties it to the row before.
-- The single row of the table `log_end` repeats the last index and its chain hash, so that rows that are lost at the end
+- The single row of the `log_end` table repeats the last index and its chain hash, so that rows that are lost at the end
   are noticed.
 
 A damaged row raises `DamageError`. The log is not assumed to end there, because the rows after it might hold

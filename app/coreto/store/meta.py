@@ -1,4 +1,4 @@
-"""The table `meta` of a server's file: single values by key, such as its identity. `store.server` lists them.
+"""The `meta` table of a server's file: single values by key, such as its identity. `store.server` lists them.
 
 A CRC-32 of the key and the value is appended to each value, so that damage is noticed when it is read.
 """

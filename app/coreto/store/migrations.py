@@ -1,4 +1,4 @@
-"""Updates a file of an older format, in one transaction.
+"""Migrates a file from an older format, in one transaction.
 
 Each kind of file has an ordered list of migrations. Formats are numbered from `FIRST_FORMAT`, and each
 migration leads to the next number. A new file gets the newest schema directly.

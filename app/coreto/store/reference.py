@@ -1,4 +1,4 @@
-"""Stores the data of the reference in a SQLite file with two tables.
+"""Stores the reference's data in a SQLite file with two tables.
 
 `servers` has the rank and the address of each server. `genesis` has the first voters: the servers with which the
 cluster started. The state machine, `core.reference.registry`, asks for changes with a `Persist` effect.
@@ -31,7 +31,7 @@ _DELETIONS = {
 
 
 class ReferenceStore:
-    """The stored data of the reference."""
+    """The reference's persistent data."""
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / FILE_NAME

@@ -1,16 +1,16 @@
-"""A Bloom filter that says quickly that a request id is not in the table `requests`.
+"""A Bloom filter that quickly rules out request ids that are not in the `requests` table.
 
 That table remembers the ids of recent writes, so that a client's retry is not executed again (see
 `core.chat.deduplication`). So each write with an id is looked up there. Nearly all ids are new, and for most of these
 the filter saves the query. It uses one hash function, and is kept only in memory.
 
-The log is divided into ranges of equal length. The column `age` holds the number of the range in which a request was
+The log is divided into ranges of equal length. The `age` column holds the number of the range in which a request was
 logged, so despite its name, a higher `age` is newer. Ids are looked up only in the latest ranges, so each range has its
 own filter, and old filters are dropped.
 
-After a start, the filters are empty. Each lookup then loads a few of the stored ids, and answers "might be stored"
-until all are loaded. Loading them at once would block every server for seconds at the first write, and the coordinator
-would lose its majority.
+At startup, the filters are empty. Each lookup then loads a few of the stored ids, and answers "might be stored" until
+all are loaded. Loading them at once would block every server for seconds at the first write, and the coordinator would
+lose its majority.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ LOAD_ROWS = 256
 
 
 class RequestIdFilter:
-    """A bit array for each range of log indexes (the column `age`). If the bit of an id is 0, this id is not stored."""
+    """A bit array for each range of log indexes (the `age` column). If the bit of an id is 0, this id is not stored."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection

@@ -1,6 +1,6 @@
 """Stores the data of one server: identity, promises, the log, and the tables derived from it.
 
-All are in one SQLite file, so one transaction can change them together. Single values are in the table `meta`, each as
+All are in one SQLite file, so one transaction can change them together. Single values are in the `meta` table, each as
 a tuple:
 
 | key | value |

@@ -1,9 +1,9 @@
 """The migrations of the derived tables in a server's file: what each format from 3 on has added (see `migrations`).
 
-They run only for a file of an older version. A new file gets all tables directly from `core.chat.tables`, which also
+They run only for a file from an older version. A new file gets all tables directly from `core.chat.tables`, which also
 describes their columns. The text of each migration says what its format has introduced.
 
-A released migration is frozen. It spells out the tables of its own format, and never reads today's list of tables,
+A released migration is frozen. It spells out the tables of its own format, and never reads the current list of tables,
 which may name some that a later migration creates.
 """
 

@@ -1,4 +1,4 @@
-"""Stores in SQLite the tables that are derived from the log: users, channels, messages and so on.
+"""SQLite storage for the tables derived from the log: users, channels, messages and so on.
 
 `core.chat.tables.TABLES` lists the columns of each table: those of its *key*, and those of its *value*. All SQL here is
 generated from that list, and rows are passed as a tuple for the key and a tuple for the value.

@@ -1,8 +1,8 @@
 """The learning path: the recommended order of all teaching material.
 
 The tour comes first. Each lesson follows with its puzzles, scenarios, protocol scripts (see `coreto play`) and
-exercises. Scenarios and scripts that no lesson names come last. `coreto learn`, `/learn` and the page all show this
-list, so they agree.
+exercises. Scenarios and scripts that no lesson names come last. `coreto learn`, `/learn` and the web interface all show
+this list, so they agree.
 """
 
 from __future__ import annotations

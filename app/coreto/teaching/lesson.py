@@ -1,10 +1,10 @@
 """A lesson as data. `lesson_file` reads it from Markdown, and shows an example.
 
 A lesson is a series of slides, called *cards*. A typical card asks the class to vote on what will happen, runs an
-*action* on the cluster, and shows the result in a lens. Its *check* is a list of *facts*, such as `coordinator s3`.
-The answer is revealed once they are true, except those that a wrong choice predicts. Instead of the cluster, a card can
-show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send ana bia`. The *sheet* is the
-students' worksheet.
+*action* on the cluster, and shows the result in a tab (a *lens*). Its *check* is a list of *facts*, such as
+`coordinator s3`. The answer is revealed once they are true, except those that a wrong choice predicts. Instead of the
+cluster, a card can show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send ana bia`. The
+*sheet* is the students' worksheet.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ class Lesson(msgspec.Struct, frozen=True):
 
 
 class Plan(NamedTuple):
-    """A lesson, with the parts of its file that messages to its author refer to. Each `int` is a line number."""
+    """A lesson, with the file locations that messages to its author refer to. Each `int` is a line number."""
 
     lesson: Lesson
     actions: list[tuple[int, str]]

@@ -1,4 +1,4 @@
-"""Divides the Markdown of a lesson into blocks: headings, paragraphs, items and code (see `lesson_file`).
+"""Splits a lesson's Markdown into blocks: headings, paragraphs, items and code (see `lesson_file`).
 
 Teachers type these files in any editor, and in English or Portuguese, so the patterns accept many spellings. A *plan*
 is the whole text of such a file, and `version` is the format that it declares (see `lesson.FORMAT`). A file must keep
@@ -45,7 +45,7 @@ class NumberedLine(NamedTuple):
 
 
 class Block(NamedTuple):
-    """A heading, a paragraph, an item of a list, or the lines between two fences."""
+    """A heading, a paragraph, a list item, or the lines between two fences."""
 
     line: int
     kind: str

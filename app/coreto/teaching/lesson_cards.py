@@ -1,8 +1,8 @@
 """Reads one card of a lesson from the blocks under its heading. `lesson_file` shows how a card is written.
 
 `lesson` defines the words *action*, *check*, *fact*, *sandbox* and *move*. A `section` is a card's heading with the
-blocks below it. `version` is the format of the file: 2 added checks and roles, 3 the explanations for somebody who
-learns alone, and 4 the experiments with sockets. The parameter `check` is no card's check, but a `LineValidator`.
+blocks below it. `version` is the format of the file: 2 added checks and roles, 3 self-study explanations, and 4 socket
+experiments. The `check` parameter is a `LineValidator`, not a card's check.
 """
 
 from __future__ import annotations

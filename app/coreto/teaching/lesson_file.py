@@ -1,4 +1,4 @@
-"""Reads a lesson: one Markdown file that is the teacher's plan, the presenter's cards and the students' sheet.
+"""Reads a lesson: one Markdown file that serves as the teacher's plan, the presenter's cards and the students' sheet.
 
 Teachers write such files too, so this is a stored format. docs/en/lesson-format.md describes it. A card is:
 
@@ -19,15 +19,15 @@ Teachers write such files too, so this is a stored format. docs/en/lesson-format
     B: stored
     ```
 
-    **Answer B · Log.** What the class sees afterwards, in this lens.
+    **Answer B · Log.** What the class sees afterwards, in this tab.
 
     **Why?** More about the result.
 
     **Why not A?** What is wrong with that choice.
 
-A block marked `sandbox` has the moves of the lens's sandbox, and one marked `script` a chapter of a protocol script.
-Any other block with a language is shown on the card. Everything else is a note for the teacher. What a newer format has
-added stays a note, or plain text, in a file of an older one.
+A block marked `sandbox` has the moves of the tab's sandbox, and one marked `script` a chapter of a protocol script. Any
+other block with a language is shown on the card. Everything else is a note for the teacher. In a file that declares an
+older format, newer constructs are treated as notes or plain text.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reads the manual in docs/, and the source files that its lessons link to, for `coreto guide` and the page.
+"""Reads the manual in docs/, and the source files that its lessons link to, for `coreto guide` and the web interface.
 
 An installed package has the manual in a zip file; a checkout reads the folder. A *former* path or name is one that an
 earlier release used. Saved links and teachers' own lessons may still have it, so `_compat` maps it to the current one.

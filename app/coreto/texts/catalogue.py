@@ -1,4 +1,4 @@
-"""Translates messages with `_`, and chooses the language into which it translates.
+"""Translates messages with `_`, and chooses the target language.
 
 A *catalogue* is gettext's table from English messages to those of one language. `activate` chooses the language of the
 whole process, and `speaking` overrides it for one thread or task.

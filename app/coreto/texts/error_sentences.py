@@ -2,7 +2,7 @@
 
 Other code refers to a sentence by its key here, which it calls a `rule` or a `code`. `Sentence` and
 `Catalogue.sentence` translate it, and fill in its placeholders. Each error says what is wrong and how to fix it. A few
-entries are no errors, but notices in the chat or parts of other sentences.
+entries are not errors but notices in the chat or parts of other sentences.
 """
 
 from coreto.texts.marker import N_

@@ -1,6 +1,6 @@
-"""Keeps an error message from advising a flag that the running command does not have.
+"""Keeps an error message from suggesting a flag that the running command does not have.
 
-The client library serves many commands: `coreto admin` has --join, and `coreto chat` has not. So the library passes
+The client library serves many commands: `coreto admin` has --join, but `coreto chat` does not. So the library passes
 several wordings of an error to `usable_advice`, which returns the first one that the user can follow. The command line
 declares the running command's flags with `offering`.
 """

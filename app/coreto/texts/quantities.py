@@ -21,7 +21,7 @@ _PPM = re.compile(r"([+-]?\d+(?:\.\d+)?)(?:ppm)?", re.ASCII)
 
 
 class UnreadableError(ValueError):
-    """Raised if a text is not a valid quantity."""
+    """Raised if a string is not a valid quantity."""
 
 
 def read_delay(text: str) -> tuple[float, float]:

@@ -1,4 +1,4 @@
-"""Sentences that are translated only when they are shown, into the language of the reader."""
+"""Sentences whose translation is deferred until they are shown, so that each reader gets their own language."""
 
 from __future__ import annotations
 

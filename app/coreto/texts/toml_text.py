@@ -3,7 +3,7 @@
 `tomllib` does the parsing. This module also splits the text into tokens, for three things that `tomllib` lacks:
 
 - Repairs of copied text, such as curly quotes and long dashes, which must leave the contents of strings alone.
-- Limits that are checked before `tomllib` spends time and memory on a harmful file.
+- Limits that are checked before `tomllib` spends time and memory on a malicious file.
 - The line of each key, so that an error about a value can name it.
 """
 
@@ -65,7 +65,7 @@ _SHOWN_LINE_MAX = 400
 
 
 class TomlSyntaxError(UnreadableError):
-    """Raised if a text is not TOML; `key` is the key in the wrong line, if it has one."""
+    """Raised if a string is not TOML; `key` is the key on the offending line, if it has one."""
 
     def __init__(self, reason: str, line: int, key: str = "") -> None:
         super().__init__(reason, line)

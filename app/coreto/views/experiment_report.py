@@ -1,4 +1,4 @@
-"""Writes the HTML page with which a scenario of /learn ends: its commands, a diagram, the events, and the questions.
+"""Writes the HTML report at the end of a /learn scenario: its commands, a diagram, the events, and the questions.
 
 The page's script lets the reader save the diagram as a PNG file.
 """

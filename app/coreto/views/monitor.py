@@ -1,7 +1,7 @@
 """The monitor: checks the events of a running cluster against invariants.
 
-Each rule is a class that sees every event of the journal, remembers what it needs, and yields a `Violated` event when
-its invariant is broken.
+Each rule is a class that sees every journal event, remembers what it needs, and yields a `Violated` event when its
+invariant is broken.
 """
 
 from __future__ import annotations
@@ -295,7 +295,8 @@ class _FinishedRound(msgspec.Struct):
 class OffsetRule:
     """After a clock round, any two clocks differ by at most the sum of their error bounds.
 
-    The offsets that one round measures are compared with the bounds that the previous round left. There, a clock is:
+    The offsets that one round measures are compared with the bounds from the previous round. Each clock is in one of
+    three states:
 
     - checked (in `errors`), if it needed no correction or has applied it;
     - pending (in `pending_errors`), until its server reports the correction;

@@ -3,7 +3,7 @@
 Events contain a code for their reason. An election is explained backwards from the new coordinator: its candidacy, the
 promises for its epoch, the replies of the voters, and the first sign that the previous coordinator was down.
 
-Each `why_...` function returns a sentence and a *chain*: the events of the journal that explain the answer, in order. A
+Each `why_...` function returns a sentence and a *chain*: the journal events that explain the answer, in order. A
 typical chain is: s3 is killed (the *cause*), s1 suspects s3 (the first *sign*), s2 wins a pre-vote, s1 promises s2 its
 vote, s2 becomes coordinator.
 """

@@ -3,7 +3,7 @@
 A person at a terminal sees this form, unless the command ends with `all`.
 
 An election has five steps: the cause, who noticed it, why this server ran, its majority, and the result. If a server
-with a higher rank waits to take over, or is unfit to, that is a sixth.
+with a higher rank is waiting to take over, or is unfit to do so, a sixth step is added.
 """
 
 from __future__ import annotations

@@ -64,8 +64,8 @@ class Echo(BackendMessage, frozen=True, kw_only=True, tag="echo"):
 
 
 class Overdue(BackendMessage, frozen=True, kw_only=True, tag="overdue"):
-    """Tells the servers that a request has had no timely answer, so that they measure their links. Servers before
-    release 0.11 ignore it."""
+    """Notifies the servers that a request is overdue, so that they measure their links. Servers before release 0.11
+    ignore it."""
 
 
 class WorkItem(msgspec.Struct, frozen=True, array_like=True):

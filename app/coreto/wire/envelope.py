@@ -1,4 +1,4 @@
-"""Reads the requests and writes the replies of the course protocol.
+"""Parses course protocol requests and encodes the replies.
 
 Every message is an *envelope* (docs/design/protocol.md §2 and §4):
 

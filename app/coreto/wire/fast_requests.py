@@ -1,4 +1,4 @@
-"""Reads the two most frequent requests quickly: messages in a channel and direct messages.
+"""A fast path for the two most frequent requests: channel messages and direct messages.
 
 A request that follows Coreto's schema exactly is decoded in one typed pass. For anything else, this module returns
 None, and `envelope` reads the request again. If this module accepts a request, `envelope` must return the same result.

@@ -29,7 +29,7 @@ CommandKind: Any = cast(Any, Literal)[("open", *WRITE_DEFINITIONS)]
 
 
 class Epoch(NamedTuple):
-    """The term of office of one coordinator (Raft's term, Paxos's ballot).
+    """One coordinator's period of leadership (Raft's term, Paxos's ballot).
 
     Epochs are ordered by counter, then by the replica id of the candidate, so no two candidates have the same one.
     """
@@ -128,7 +128,7 @@ class MarkedCommand(SourcedCommand, frozen=True, array_like=True, tag=8):
     """A command that protects a name, or a message that is the teacher's or private.
 
     For example, Ana writes to Bia, whose name is protected: `is_private` is true. Later the teacher frees the name, and
-    somebody else takes it. The flag in the log still keeps the text from that person.
+    somebody else takes it. The flag in the log still hides the text from that person.
     """
 
     by_teacher: bool = False

@@ -1,11 +1,11 @@
 """Finds the protected name that another name could be mistaken for, so that nobody can pose as its owner.
 
-Two names that people really have must both be allowed: Iara and Lara, Erna and Ema, Rafaela and Rafael A. So names are
-compared word by word and letter by letter, and only these differences are ignored:
+Distinct real names must be able to coexist: Iara and Lara, Erna and Ema, Rafaela and Rafael A. So names are compared
+word by word and letter by letter, and only these differences are ignored:
 
-- case, the signs between and around words, and the accents of Latin letters if one name has none at all;
+- case, the punctuation between and around words, and the accents of Latin letters if one name has none at all;
 - a digit, or a letter of another script, that looks like a Latin letter;
-- a capital I in place of a small l (`AIice`), and the reverse (`lgor`), where no real name would have that letter;
+- a capital I in place of a lowercase l (`AIice`), and the reverse (`lgor`), where no real name would have that letter;
 - any other symbol or foreign letter inside a Latin word. It matches every letter, because no table lists all the
   characters that look alike.
 
@@ -61,7 +61,7 @@ _WILDCARD = "?"
 
 
 class _Skeleton(NamedTuple):
-    """What remains of a name without the differences that are ignored (the term is from Unicode's UTS 39)."""
+    """A name with the ignored differences removed (the term is from Unicode's UTS 39)."""
 
     spellings: frozenset[str]
     """The words in small letters without accents. A symbol may replace a letter or separate two words, so there are up
@@ -71,7 +71,7 @@ class _Skeleton(NamedTuple):
 
 
 class Lookalikes:
-    """A set of names, in which similar ones can be looked up."""
+    """A set of names that can be searched for lookalikes."""
 
     def __init__(self, names: Iterable[str]) -> None:
         self._by_length: dict[int, list[tuple[str, str]]] = {}

@@ -1,4 +1,4 @@
-"""Reads only the service and the Lamport value (the *stamp*) of a message, without decoding the rest.
+"""Reads only the service and the Lamport timestamp (the *stamp*) of a message, without decoding the rest.
 
 The journal needs them for each message that it records, and an injected fault may affect only one service. The bytes
 may come from any program, so malformed ones give empty values instead of an error.

@@ -1,9 +1,9 @@
-"""Computes the ids of messages in the journal, by which a `Sent` event is matched with its `Received`.
+"""Computes the journal's message ids, which match each `Sent` event with its `Received`.
 
 Messages carry no id, so the sender and the receiver each compute it from the message's fields. It has the sender's
-replica id or name, its incarnation (the number of its starts) if the message contains that, and its Lamport value,
-which increases with each message. For example, `3f9a01bc.2.417` is the message with the Lamport value 417 from the
-second start of the replica `3f9a01bc…`.
+replica id or name, its incarnation (its start count) if the message contains that, and its Lamport timestamp, which
+increases with each message. For example, `3f9a01bc.2.417` is the message with the Lamport timestamp 417 from the second
+start of the replica `3f9a01bc…`.
 """
 
 from __future__ import annotations

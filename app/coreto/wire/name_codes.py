@@ -1,11 +1,11 @@
 """The codes of protected names (docs/en/names.md).
 
-The chat has no accounts. A user who wants a name for herself *protects* it with a *code*: a password that Coreto
-generates. Her requests then carry the code, and the servers store only its hash.
+The chat has no accounts. A user who wants to reserve a name *protects* it with a *code*: a password that Coreto
+generates. Their requests then carry the code, and the servers store only its hash.
 
 A code is random, with 66 bits, so a fast hash without a salt is enough.
 
-Its form, such as `kfm7-pqa3-zzt9-wec4`, is unlike any word. So if a user types her code in the wrong place,
+Its form, such as `kfm7-pqa3-zzt9-wec4`, is unlike any word. So if a user types their code in the wrong place,
 `has_stray_code` can keep it out of messages and files. But harmless lists such as `msg2 msg3 msg4 msg5` and
 `cap2-sec3-tab4-pag5` have this form too, and must not be blocked. `looks_random` tells them apart, and every generated
 code passes that test.

@@ -235,7 +235,7 @@ class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
 
 
 class StillFollowing(PeerMessage, frozen=True, kw_only=True, tag="following"):
-    """Sent once by a follower that has missed a few heartbeats of the coordinator of `epoch` (replication.md C3)."""
+    """Sent once by a follower that has missed a few heartbeats from the coordinator of `epoch` (replication.md C3)."""
 
     epoch: Epoch
 
@@ -279,7 +279,7 @@ class SnapshotRefused(PeerMessage, frozen=True, kw_only=True, tag="snapshot_refu
 
 
 class HandoverRequest(PeerMessage, frozen=True, kw_only=True, tag="handover_ask"):
-    """Sent by a follower of higher rank to ask the coordinator to hand over its role (replication.md §6.5)."""
+    """Sent by a higher-ranked follower to ask the coordinator to hand over its role (replication.md §6.5)."""
 
     epoch: Epoch
     last: Position

@@ -1,8 +1,8 @@
-"""The requests of the course protocol, as typed structs (docs/design/protocol.md §2).
+"""The requests in the course protocol, as typed structs (docs/design/protocol.md §2).
 
-`request_readers` builds them from the fields that a client has sent. The `tag` of each is the name of its service. The
-docstring of each says what it asks for; `coreto schema` prints it. Fields that any request may have, such as `id` and
-`level`, are in `Incoming`, at the end of this file.
+`request_readers` builds them from the fields that a client has sent. Each struct's `tag` is its service name, and its
+docstring says what it asks for; `coreto schema` prints it. Fields that any request may have, such as `id` and `level`,
+are in `Incoming`, at the end of this file.
 
 `WRITE_DEFINITIONS` and `READ_DEFINITIONS` state how the rest of Coreto treats each chat request. To add one, follow "A
 replicated feature" in docs/extending.md.
@@ -31,7 +31,7 @@ Decision = Literal[
 
 
 class Request(msgspec.Struct, frozen=True):
-    """The base of every request of the course protocol."""
+    """The base of every request in the course protocol."""
 
 
 class Login(Request, frozen=True, tag="login"):
@@ -93,7 +93,7 @@ class DirectText(Request, frozen=True, tag="message"):
 
 
 class OtherChannel(msgspec.Struct, frozen=True):
-    """A further channel of a `history` request. The fields are as in `History`."""
+    """An additional channel in a `history` request. The fields are as in `History`."""
 
     channel: str
     after: int | None = None
@@ -105,7 +105,7 @@ class History(Request, frozen=True, tag="history"):
 
     `after` and `before` are values of `seq`, or log indexes if both `user` and `peer` are given.
 
-    `created` is the id of the channel, from an earlier reply. It finds the channel even if it has another name now.
+    `created` is the id of the channel, from an earlier reply. It finds the channel even if it has been renamed.
 
     With `others`, one request reads several channels. Before 0.7.0, brokers and servers ignore that field.
     """
@@ -292,7 +292,7 @@ AnyRequest = (
 
 class Write(msgspec.Struct, frozen=True, kw_only=True):
     """The definition of a request that goes through the log. No field has a default, so that a new write cannot escape
-    moderation or erasure by oversight."""
+    moderation or erasure by accident."""
 
     user_field: str
     """The field of the request that names the user who writes; empty if there is none."""

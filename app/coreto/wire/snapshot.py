@@ -28,7 +28,7 @@ class TableRows(msgspec.Struct, frozen=True, array_like=True):
 
 
 class SnapshotEnd(msgspec.Struct, frozen=True, array_like=True):
-    """Says which state the rows of a whole transfer add up to: the one after the entry at `position`."""
+    """Identifies the state that a complete transfer represents: the one after the entry at `position`."""
 
     position: Position
     chain: int

@@ -1,7 +1,7 @@
-"""Reads the Lamport values and timestamps that external programs send, and writes timestamps (docs/design/protocol.md
-§4, rules 3 and 4).
+"""Reads the Lamport and wall-clock timestamps that external programs send, and writes the latter
+(docs/design/protocol.md §4, rules 3 and 4).
 
-A Lamport value that is invalid or too large is ignored: a single 2^63 in the log would raise every Lamport clock
+A Lamport timestamp that is invalid or too large is ignored: a single 2^63 in the log would raise every Lamport clock
 permanently.
 """
 

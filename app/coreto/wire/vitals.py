@@ -1,4 +1,4 @@
-"""What voters measure and tell each other, to decide who is fit to coordinate (replication.md §6.6).
+"""The measurements that voters exchange to decide who is fit to coordinate (replication.md §6.6).
 
 The keys are those of release 0.10, which ignores the fields that it does not know.
 """
@@ -12,7 +12,7 @@ DESTINATIONS = ("majority", "broker", "proxy")
 
 
 class UnfitReason(msgspec.Struct, frozen=True):
-    """Why a voter is unfit. `cause` is the one of the `DESTINATIONS` that it does not reach, or else the part that
+    """Why a voter is unfit. `cause` is either an entry of `DESTINATIONS` that it cannot reach, or the component that
     makes it slow: `disk`, `processor` or `links`."""
 
     cause: str

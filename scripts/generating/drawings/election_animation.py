@@ -1,4 +1,4 @@
-"""Films a kill and its election for the README, from a simulated run. Run by `scripts/page-pictures --election`."""
+"""Records a simulated crash and the resulting election for the README. Run by `scripts/page-pictures --election`."""
 
 from __future__ import annotations
 

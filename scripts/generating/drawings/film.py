@@ -1,4 +1,5 @@
-"""Makes a GIF of the page. Its animations are held and moved by hand, so that a slow machine makes the same film."""
+"""Makes a GIF of the web interface. Animations are paused and stepped explicitly, so a slow machine produces the same
+result."""
 
 from __future__ import annotations
 

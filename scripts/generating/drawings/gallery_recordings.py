@@ -1,7 +1,7 @@
-"""Records the gallery: all that real clusters send to a page, while they go through the situations below.
+"""Records the gallery: everything that real clusters send to the web interface in the situations below.
 
-Run by `scripts/page-pictures --record`, when the frames or the words of the checks have changed. Every cluster runs in
-network namespaces.
+Run by `scripts/page-pictures --record`, when the frames or the health check messages have changed. Every cluster runs
+in network namespaces.
 """
 
 from __future__ import annotations

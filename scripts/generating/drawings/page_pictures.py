@@ -1,6 +1,6 @@
-"""Takes the pictures of the page beside a running cluster. Run by `scripts/page-pictures`.
+"""Takes screenshots of the web interface with a running cluster. Run by `scripts/page-pictures`.
 
-With `--all FOLDER`, it puts every lens there instead: on a projector and a phone, light and dark, in both languages.
+With `--all FOLDER`, it saves every tab there instead: on a projector and a phone, light and dark, in both languages.
 With `--gallery FOLDER`, it writes the gallery's contact sheets, and with `--record` the gallery's recordings.
 """
 

@@ -1,7 +1,7 @@
 """Draws docs/pictures/*.svg from the journals beside them: `python -m scripts.generating.drawings.pictures [--anew]`.
 
-With `--anew` the journals are made first: real clusters are started, used and broken, and of each
-journal that is kept which the pictures need.
+With `--anew`, the journals are regenerated first by starting real clusters, using them and injecting faults. Each
+journal is trimmed to what the pictures need.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Films the solution of a puzzle for the README. Run by `scripts/page-pictures --puzzle`."""
+"""Records a puzzle's solution for the README. Run by `scripts/page-pictures --puzzle`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Draws docs/pictures/guide, one for each scenario and language: `scripts/guide --anew`.
+"""Draws docs/pictures/guide, one picture per scenario and language: `scripts/guide --anew`.
 
-Each scenario is run once, and its picture table says what is drawn of the run; all of them without a name.
+Each scenario is run once, and its picture table specifies what to draw. If no name is given, all scenarios are run.
 """
 
 from __future__ import annotations

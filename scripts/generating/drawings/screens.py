@@ -1,9 +1,9 @@
-"""Drives real terminals (tmux) through sessions and keeps what they show.
+"""Drives real terminals (tmux) through sessions and saves their screens.
 
 Run it as `python -m scripts.generating.drawings.screens`.
 
-Written to tests/prompt/screens/*.txt, so that a change of the prompt shows as a change of these files.
-What differs in every run (times, Lamport values, ports, folders) is made the same.
+The screens are written to tests/prompt/screens/*.txt, so that changes to the prompt show up as diffs. Values that vary
+between runs (times, Lamport timestamps, ports, folders) are normalised.
 """
 
 from __future__ import annotations
@@ -336,7 +336,7 @@ SESSIONS: dict[str, Callable[[Path], None]] = {
 
 
 class Window:
-    """A tmux window with our program."""
+    """A tmux window running Coreto."""
 
     def __init__(self, name: str, *, escapes: bool) -> None:
         self.name = name

@@ -1,4 +1,4 @@
-"""Takes the picture of docs/en/your-project.md from the tests' system. Run by `scripts/page-pictures --tap`."""
+"""Takes the screenshot for docs/en/your-project.md from the test system. Run by `scripts/page-pictures --tap`."""
 
 import tempfile
 from pathlib import Path

@@ -1,6 +1,6 @@
-"""Terminal screens as a picture with captions: an SVG without scripts or fonts of its own.
+"""Renders terminal screens with captions as an SVG, without scripts or embedded fonts.
 
-It is dark where the reader prefers dark pages, and light elsewhere: the colours of the prompt suit both grounds.
+It follows the reader's light or dark preference; the prompt's colours work on both backgrounds.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Writes docs/en/commands.md and docs/pt/commands.md: `python -m scripts.generating.pages.command_pages`.
 
-They come from the commands of the prompt.
+They are generated from the REPL's command definitions.
 """
 
 from __future__ import annotations

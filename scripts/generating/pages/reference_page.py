@@ -1,6 +1,7 @@
 """Writes docs/en/reference.md and docs/pt/reference.md from the code: `scripts/commands`.
 
-Names, values and signatures are read from the code. Only the sentences that no program prints stand here.
+Names, values and signatures are read from the code. This file contains only the text that the program itself never
+prints.
 """
 
 import argparse

@@ -1,6 +1,6 @@
-"""Writes docs/*/guide, a page for each scenario in both languages, from the files of the scenarios.
+"""Writes docs/*/guide, a page for each scenario in both languages, from the scenario files.
 
-`python -m scripts.generating.pages.scenario_pages`; the pictures are made by
+Run it as `python -m scripts.generating.pages.scenario_pages`; the pictures are made by
 `scripts.generating.drawings.scenario_pictures`.
 """
 

@@ -1,4 +1,4 @@
-"""The requests of the golden vectors, in the order they are asked."""
+"""The requests for the golden vectors, in the order they are sent."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ BROKER, SERVER, REFERENCE = "broker", "server", "reference"
 
 
 class Asked(NamedTuple):
-    """One request, and who gets it: the broker, a server at its own port, or the reference."""
+    """One request and its recipient: the broker, a server at its own port, or the reference."""
 
     name: str
     to: str

@@ -1,9 +1,8 @@
-"""Golden vectors: every message of the course protocol byte for byte, as the code reads and writes it.
+"""Golden vectors: every message in the course protocol byte for byte, as the code reads and writes it.
 
-A server of a cluster of one, a reference and two views answer a fixed list of requests, one a
-second. Lamport values are set to fixed ones, because those of a server count what it does inside:
-the vectors change only when the protocol does.
-Run as a program it writes the file; `scripts/vectors` does.
+A single-server cluster, a reference and two views answer a fixed list of requests, one per second. Lamport timestamps
+are replaced with fixed values, because a server's clock also counts its internal activity. The vectors therefore change
+only when the protocol does. `scripts/vectors` runs this module to write the file.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ Map = dict[str, Any]
 
 
 class _Server:
-    """The only server of its cluster; its disk is done at once."""
+    """The only server of its cluster; its disk writes complete instantly."""
 
     def __init__(self) -> None:
         self._disk = Disk(NAME, replica(NAME), "c1", config_of([NAME]))

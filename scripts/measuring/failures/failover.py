@@ -1,10 +1,10 @@
 """Measures the time from the loss of the coordinator, killed or paused, to the next acknowledged write.
 
-A client with one open request writes without a pause. A trial ends with the first success in a newer epoch than that of
-the lost coordinator, so that an answer that was already on its way does not count. Before each trial, all servers run
-and follow one coordinator. `/kill` in `coreto up` is measured in the same way; there, the roles are threads of one
-process. After a kill of the broker, the time ends when our own client has an answer from a server. Run by
-`scripts/measure failover`.
+A client with one outstanding request writes continuously. A trial ends with the first success in a newer epoch than
+that of the lost coordinator, so that an answer that was already on its way does not count. Before each trial, all
+servers are running and following one coordinator. `/kill` in `coreto up` is measured in the same way; there, the roles
+are threads of one process. When the broker is killed, the trial ends when our own client gets a reply from a server.
+Run by `scripts/measure failover`.
 """
 
 from __future__ import annotations

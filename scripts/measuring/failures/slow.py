@@ -1,8 +1,9 @@
-"""Measures the time of a write after the leader of three servers has become slow, in Coreto, etcd and NATS.
+"""Measures write latency after the leader of three servers has become slow, in Coreto, etcd and NATS.
 
-The faults come from outside, and are the same for all. `disk`: strace delays each sync of the leader. `processor`: its
-process is stopped, runs for 30 ms, and so on. One client writes about ten times a second, to Coreto's broker or to a
-healthy server of the other systems. What is not installed is left out. Run by `scripts/measure slow`, as root on Linux.
+The faults are injected externally, and are the same for all. `disk`: strace delays each of the leader's syncs.
+`processor`: its process is repeatedly suspended and resumed for 30 ms. One client writes about ten times a second, to
+Coreto's broker or to a healthy server of the other systems. Systems that are not installed are skipped. Run by
+`scripts/measure slow`, as root on Linux.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Measures a loaded cluster while a class watches it: throughput, memory, and lost messages.
 
 40 screens and 20 phones read from the loaded cluster, and in alternating windows from an idle one, because the browsers
-need processor time themselves. In each window the coordinator is killed and started again. Phones write, and every
-phone must receive everything that was acknowledged. The processor time of a publication depends less on other programs
-than the rate. Run by `scripts/measure audience`.
+need CPU time themselves. In each window the coordinator is killed and started again. Phones write, and every phone must
+receive everything that was acknowledged. CPU time per publication is less sensitive to other programs than throughput
+is. Run by `scripts/measure audience`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How fast and how right the verdicts on the exercises are. Run by `scripts/measure exercises`."""
+"""Measures the speed and accuracy of exercise verdicts. Run by `scripts/measure exercises`."""
 
 from __future__ import annotations
 

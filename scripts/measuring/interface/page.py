@@ -1,4 +1,4 @@
-"""Measures how fast the page is and what it costs, and prints each figure with its goal.
+"""Measures the web interface's speed and resource use, and prints each figure with its goal.
 
 Figures that a busy machine distorts are measured together with their counterpart, or repeatedly. Run by
 `scripts/measure page`; `--only` selects some of them. `scripts/measure audience` measures a whole class.

@@ -1,7 +1,7 @@
-"""What a publication costs if messages between processes take longer, as in a network.
+"""Measures the cost of a publication with network delays between processes.
 
-The servers, the broker and the client run in virtual time (`coreto.simulator`), so other work on the machine changes
-nothing. Processor time counts as 0. Run by `scripts/measure delays`.
+The servers, the broker and the client run in virtual time (`coreto.simulator`), so other work on the machine has no
+effect. CPU time counts as 0. Run by `scripts/measure delays`.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Measures what a message costs as channels, users, the log, the servers, the clients or the messages grow.
 
-There are two figures. The rate is what a client notices, but it depends on other programs on the machine. The processor
-time of the cluster for each message depends on them much less. Both should stay constant as channels, users and the log
-grow. Each curve is measured on one cluster that grows; for the number of servers, each point needs a new cluster. If
-the cluster need not grow, the points are measured in random order. Run by `scripts/bench-growth`.
+There are two figures. The rate is what a client notices, but it depends on other programs on the machine. The cluster's
+CPU time per message depends on them much less. Both should stay constant as channels, users and the log grow. Each
+curve is measured on one cluster that grows; for the number of servers, each point needs a new cluster. If the cluster
+need not grow, the points are measured in random order. Run by `scripts/bench-growth`.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ SETTLE_SECONDS = 0.5
 
 
 class Point(NamedTuple):
-    """One measurement: messages a second, and the processor time of the cluster for each, in microseconds."""
+    """One measurement: messages per second, and the cluster's CPU time per message in microseconds."""
 
     rate: float
     cost: float

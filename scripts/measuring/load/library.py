@@ -1,9 +1,10 @@
-"""Measures the Python library: a subscriber beside nats-py's ordered consumer, its memory, and `LocalCluster`.
+"""Measures the Python library: a subscriber compared with nats-py's ordered consumer, its memory, and `LocalCluster`.
 
-Both systems have three servers that sync every write. Each reader is a new process. Live, it reads while one writer
-keeps 64 messages in flight, so the writer may limit its rate. The part `loop` reads 50 subscriptions in one event loop,
-while a writer publishes one message at a time. The part `channels` opens a cluster in a network namespace, and needs
-no NATS. Run by `scripts/measure library`, on Linux, after `scripts/install-nats`; the machine should be quiet.
+Both systems have three servers that sync every write. Each reader is a new process. In live mode, it reads while one
+writer keeps 64 messages in flight, so the writer may limit its rate. The `loop` part reads 50 subscriptions in one
+event loop, while a writer publishes one message at a time. The `channels` part opens a cluster in a network namespace,
+and needs no NATS. Run by `scripts/measure library`, on Linux, after `scripts/install-nats`; the machine should be
+quiet.
 """
 
 from __future__ import annotations

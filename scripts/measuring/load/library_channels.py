@@ -1,7 +1,7 @@
-"""The part `channels` of `scripts/measure library`: a subscription to 1 and to 100 channels, in an open cluster.
+"""The `channels` part of `scripts/measure library`: a subscription to 1 and to 100 channels, in an open cluster.
 
-It runs in a network namespace, so the cluster is open to no real network. To measure the servers of another release,
-give its Python to `compare_channel_counts`.
+It runs in a network namespace, so the cluster is not exposed to a real network. To measure another release's servers,
+pass its Python interpreter to `compare_channel_counts`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The reader of `scripts/measure library --only loop`: many subscriptions in one event loop.
 
 It prints an empty line once all have settled. Each message holds the `time.monotonic` at which it was published. When
-all have arrived, the reader rests for a while, and then prints its figures.
+all have arrived, the reader idles for a while, and then prints its figures.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The reader of `scripts/measure library`. It prints an empty line once it has subscribed, and then its figures.
 
-A `live` reader is timed from its first message, and one of `stored` messages from its subscription. A `slow` one
-connects, and then reads nothing until its input ends. An `async` one reads stored messages with `async for`.
+A `live` reader is timed from its first message, and a `stored` one from when it subscribes. A `slow` one connects, and
+then reads nothing until its input ends. An `async` one reads stored messages with `async for`.
 """
 
 from __future__ import annotations

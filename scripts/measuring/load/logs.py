@@ -1,8 +1,8 @@
-"""Compares the log on the disks of the servers with the log in NATS JetStream, in one run (docs/en/jetstream.md).
+"""Compares the log on the servers' disks with the log in NATS JetStream, in one run (docs/en/jetstream.md).
 
 Two clusters run at the same time and get short bursts of the same load in turn, so other work on the machine affects
-both equally. Then their coordinators are killed, and the server of NATS that leads the stream. Run by
-`scripts/measure logs`; the machine should be quiet.
+both equally. Then their coordinators are killed, as is the NATS server that leads the stream. Run by `scripts/measure
+logs`; the machine should be quiet.
 """
 
 from __future__ import annotations

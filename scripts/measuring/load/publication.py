@@ -1,8 +1,7 @@
-"""What one publication costs: the functions on its path, and the processor time of each role.
+"""Measures the cost of one publication: the functions on its path, and the CPU time of each role.
 
 With `--beside FOLDER`, another checkout runs at the same time, and both get short bursts of the same load in turn. A
-busy machine distorts the ratio of their processor times less than that of their rates. Run by `scripts/measure
-publication`.
+busy machine distorts the ratio of their CPU times less than that of their rates. Run by `scripts/measure publication`.
 """
 
 from __future__ import annotations

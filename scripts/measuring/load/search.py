@@ -1,6 +1,6 @@
 """Measures `/search` and `/export` in a long history. Run by `scripts/measure search`; needs Linux.
 
-The file of one server is filled beforehand, with the server's own code but without a network.
+One server's database is filled beforehand, using the server's own code but no network.
 """
 
 from __future__ import annotations

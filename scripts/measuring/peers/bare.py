@@ -1,10 +1,9 @@
 """The network hops of a publication without any logic: a broker and three servers that decide nothing.
 
-Theory of operation. A broker forwards requests to the first server, which sends each batch to two others. All three
-insert it into SQLite, one row for each message, and sync. Once a majority has a batch, the first server answers through
-the broker. Like Coreto, this uses four Python processes, ZeroMQ and synced disks. But nothing is decoded, checked,
-ordered or applied, there are no elections, and nothing survives a failure. The additional time that Coreto needs is the
-cost of its logic.
+A broker forwards requests to the first server, which sends each batch to two others. All three insert it into SQLite,
+one row for each message, and sync. Once a majority has a batch, the first server answers through the broker. Like
+Coreto, this uses four Python processes, ZeroMQ and synced disks. But nothing is decoded, checked, ordered or applied,
+there are no elections, and nothing survives a failure. The additional time that Coreto needs is the cost of its logic.
 
 Prints its address as JSON and serves until its standard input ends.
 """

@@ -1,9 +1,9 @@
-"""Compares Coreto with other systems, minimal programs and other checkouts at the same work.
+"""Compares Coreto with other systems, minimal programs and other checkouts on the same workload.
 
 All systems run at the same time. In each round every one gets one burst, in random order, so other work on the machine
-affects all equally. A burst is a fixed number of messages, and nothing is deleted: so all have stored the same amount.
-Clients write to the leader of each system. In every other round, those of Coreto go through its broker. At the end all
-systems rest side by side. Run by `scripts/bench-peers`.
+affects all equally. A burst is a fixed number of messages, and nothing is deleted, so all have stored the same amount.
+Clients write to the leader of each system. In every other round, Coreto's clients go through its broker. At the end all
+systems idle side by side. Run by `scripts/bench-peers`.
 """
 
 from __future__ import annotations

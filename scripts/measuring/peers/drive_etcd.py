@@ -1,8 +1,8 @@
-"""Measures etcd over plain sockets: one Put for each message, and each connection has a window of open calls.
+"""Measures etcd over plain sockets: one Put for each message, and each connection has a window of outstanding calls.
 
-Coreto and NATS get their load from lean clients. So does etcd, because the processor time of a gRPC library would slow
-its servers down on a small machine. This has just enough of HTTP/2 (RFC 9113), of its header compression (RFC 7541),
-of gRPC and of Protocol Buffers.
+Coreto and NATS get their load from lean clients. So does etcd, because the CPU time of a gRPC library would slow its
+servers down on a small machine. This module implements just enough of HTTP/2 (RFC 9113), its header compression (RFC
+7541), gRPC and Protocol Buffers.
 """
 
 from __future__ import annotations

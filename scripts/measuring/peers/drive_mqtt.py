@@ -1,4 +1,4 @@
-"""Measures Mosquitto through paho-mqtt, with QoS 1: each client has a thread and a window of open publications.
+"""Measures Mosquitto through paho-mqtt, with QoS 1: each client has a thread and a window of in-flight publications.
 
 A subscriber with a persistent session is disconnected, so that the broker has to store what it acknowledges.
 """

@@ -1,7 +1,8 @@
-"""Measures JetStream over plain sockets: every message is acknowledged, and each connection has a window of open ones.
+"""Measures JetStream over plain sockets: every message is acknowledged, and each connection has a window of in-flight
+messages.
 
 Coreto gets its load from a lean generator and not from its client library. So NATS gets the same, instead of nats-py,
-whose own processor time would slow its servers down on a small machine. The protocol: docs.nats.io/reference.
+whose own CPU time would slow its servers down on a small machine. The protocol: docs.nats.io/reference.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _connection_numbers = itertools.count()
 
 
 class Connection:
-    """One client. A request has a number, which is the last word of the subject of its reply."""
+    """One client. A request has a number, which is the last token of its reply subject."""
 
     def __init__(self, port: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), REPLY_SECONDS)

@@ -1,4 +1,4 @@
-"""Measures how fast SQLite commits and syncs on this disk, with as many rows at once as there are open requests.
+"""Measures how fast SQLite commits and syncs on this disk, with as many rows at once as there are outstanding requests.
 
 It uses one file, one thread and no network: no server that keeps its log in SQLite can be faster.
 """

@@ -1,7 +1,7 @@
 """Minimal ZeroMQ programs for comparison: an echo behind `zmq.proxy`, and an echo that publishes through a proxy.
 
 Prints its addresses as JSON and serves until its standard input ends. The echo is written in Python, like our broker,
-but it decides, copies and stores nothing. With the argument `coreto`, publications go through Coreto's proxy instead of
+but it decides, copies and stores nothing. With the `coreto` argument, publications go through Coreto's proxy instead of
 a bare one.
 """
 

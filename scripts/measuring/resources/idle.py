@@ -1,7 +1,7 @@
-"""Measures the share of one core that an idle `coreto up` takes, without a prompt and with one.
+"""Measures the share of one core that an idle `coreto up` uses, with and without a prompt.
 
 With `--beside FOLDER`, another checkout idles at the same time. Run by `scripts/measure idle`; the machine should be
-quiet, because other programs empty the processor's caches.
+quiet, because other programs evict its data from the CPU caches.
 """
 
 from __future__ import annotations

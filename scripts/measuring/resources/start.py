@@ -1,8 +1,8 @@
-"""Measures how long `coreto --help` takes, and how long a prompt takes until it accepts input.
+"""Measures how long `coreto --help` takes, and how long a prompt takes to accept input.
 
-A prompt is ready when its input line is on the screen. Three are measured: the prompt of a new cluster, that of a
-cluster that is started again, and that of a guest in a running cluster. All values are medians; the exit status is 1 if
-one of them exceeds its limit. Run by `scripts/measure start`; the machine should be quiet.
+A prompt is ready when its input line is on the screen. Three cases are measured: a new cluster, a restarted cluster,
+and a guest joining a running cluster. All values are medians; the exit status is 1 if one of them exceeds its limit.
+Run by `scripts/measure start`; the machine should be quiet.
 """
 
 from __future__ import annotations

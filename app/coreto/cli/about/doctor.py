@@ -1,7 +1,6 @@
 """`coreto doctor`: checks whether a cluster can run on this computer, and gives advice.
 
-Each `check_...` function examines one subject, and yields a `Finding`. Only a finding of the level `FAIL` makes the
-command fail.
+Each `check_...` function checks one area and yields a `Finding`. Only a `FAIL` finding makes the command fail.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Completes the flags of `coreto up` with what its data folder remembers of a lab.
+"""Fills in missing `coreto up` flags from the lab settings saved in the data folder.
 
-After a restart, the first machine must listen where the other servers expect it, although the user has not repeated the
-flags.
+After a restart, the first machine must listen where the other servers expect it, even if the user omits the flags.
 """
 
 from __future__ import annotations

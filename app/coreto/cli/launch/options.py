@@ -15,8 +15,8 @@ from coreto.wire.dialect import Format
 
 
 class CommonOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """The options that `up` and the roles share. A field has the name of its flag, which `cli.commands` explains. It
-    has a default if some of these commands lack the flag."""
+    """The options shared by `up` and the roles. Each field is named after its flag (documented in `cli.commands`), and
+    has a default if some of these commands lack that flag."""
 
     command: str
     lang: str | None

@@ -1,7 +1,7 @@
 """Derives the addresses, data folders and keys of the roles from the flags. `coreto key` is here too.
 
 By default, a role listens only on loopback (architecture.md §5), and each port is `--base-port` plus a fixed offset.
-The functions named `..._error` return a sentence for the user, or an empty string if all is well.
+The functions named `..._error` return an error message, or an empty string if all is well.
 """
 
 from __future__ import annotations

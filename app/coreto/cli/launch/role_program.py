@@ -303,8 +303,8 @@ class _JoinedServer(_StandaloneRole):
     `make_sink` creates `_reporting`, the thread that sends the events and receives the launcher's commands. It needs
     the ZeroMQ context, which does not exist before `run`.
 
-    In the names here, a *follower* is no follower of the log: `_follower_driver` keeps track of which machine is the
-    lab's first one (see `launcher.lab.following`).
+    In the names here, a *follower* has nothing to do with log replication: `_follower_driver` keeps track of which
+    machine is the lab's first one (see `launcher.lab.following`).
     """
 
     def __init__(

@@ -1,10 +1,10 @@
 """Chooses the name of a server that `coreto server` starts, and checks that the name is free.
 
-Without --name, a server has the computer's host name, and its default data folder is derived from that name. But a Mac
-gets a new host name in each network, and its server would then start empty, beside its old data. So the name is saved
-in a file. There are two exceptions. Nothing is saved in a folder that several machines may share, such as a home folder
-on the network. And a saved name is used only if its server has joined a cluster; otherwise all machines cloned from one
-disk image on which somebody had tried Coreto would have the same name.
+Without --name, a server uses the host name, which also determines its default data folder. But a Mac's host name
+changes from network to network, so its server would start with an empty folder instead of its old data. The name is
+therefore saved in a file, with two exceptions. Nothing is saved in a folder that several machines may share, such as a
+network home folder. And a saved name is only used if its server has joined a cluster; otherwise, trying Coreto once on
+a disk image would give all its clones the same name.
 """
 
 from __future__ import annotations

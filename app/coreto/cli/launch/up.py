@@ -1,7 +1,8 @@
 """`coreto up`: runs a cluster and a prompt in one process. If a cluster is already running in the data folder, the
 command only opens a prompt for it.
 
-The steps are: complete the options, lock the data folder, start the cluster, open the page, and run the prompt.
+The steps are: complete the options, lock the data folder, start the cluster, open the web interface, and run the
+prompt.
 """
 
 from __future__ import annotations

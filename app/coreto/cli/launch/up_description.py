@@ -1,4 +1,4 @@
-"""Makes the description of a cluster from the options of `coreto up`."""
+"""Builds a cluster description from the `coreto up` options."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`coreto backup`, `restore`, `reset`, `recover`, `move-log`: work on the files of servers that are not running.
 
-This module asks, warns and reports; `launcher.offline` changes the files.
+This module handles confirmations, warnings and output; `launcher.offline` changes the files.
 
 `restore`, `recover` and `move-log` make a new cluster, with a new id, so that no server of the old one can mix its log
 with the new one.
@@ -321,7 +321,7 @@ def print_report(options: argparse.Namespace, report: dict[str, object], lines: 
 
 
 class ProgressPrinter:
-    """Prints how far a long piece of work is, once in a while."""
+    """Periodically prints the progress of a long operation."""
 
     def __init__(self) -> None:
         self._printed_at = time.monotonic()

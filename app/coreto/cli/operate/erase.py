@@ -1,7 +1,7 @@
-"""`coreto erase`: removes texts from every file of a stopped cluster.
+"""`coreto erase`: removes message text from every file of a stopped cluster.
 
 A log cannot be changed in place, so the result is a new cluster, made from the most complete log in the folder (that of
-`best_server`) without the selected texts. Earlier copies of the data and the histories of typed lines are deleted too.
+`best_server`) without the selected texts. Earlier copies of the data and the input histories are deleted too.
 """
 
 from __future__ import annotations

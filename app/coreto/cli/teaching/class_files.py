@@ -1,7 +1,7 @@
-"""Reads the exercise files that the students of a class have handed in, from folders and archives.
+"""Reads a class's exercise submissions from folders and archives.
 
 This is the first step of `coreto simulate FOLDER`; `class_roster` and `class_table` follow. A solution is a file with a
-subclass of `Node`. This module looks for one in the text, and runs no file. A file without one runs only if a
+subclass of `Node`. This module scans the source for one without running anything. A file without one runs only if a
 solution imports it.
 """
 
@@ -37,7 +37,7 @@ from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, 
 
 
 class Content(Enum):
-    """What a file was found to be."""
+    """The detected kind of a file."""
 
     NODE = auto()
     """A Python file or a notebook that seems to have a subclass of `Node`."""
@@ -51,7 +51,7 @@ class Content(Enum):
 
 
 class ClassFile(NamedTuple):
-    """A file below one of the command's arguments."""
+    """A file found under one of the paths on the command line."""
 
     name: Path
     """The path to show. It leads through archives as if they were folders, as in `class/ana.zip/lamport.py`."""

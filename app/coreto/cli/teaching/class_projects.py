@@ -54,7 +54,7 @@ def helper_paths(file: ClassFile, *, only_importable: bool = False) -> set[Path]
 
 
 class ProjectRules(NamedTuple):
-    """What the teacher has asked for, and has given to the class."""
+    """What the teacher assigned, and what the teacher provided to the class."""
 
     due: Exercise | None = None
     library: Helpers = NO_HELPERS

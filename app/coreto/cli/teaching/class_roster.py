@@ -1,8 +1,9 @@
-"""For `coreto simulate FOLDER`: decides who handed in which files, and which of them get a row in the teacher's table.
+"""For `coreto simulate FOLDER`: decides who submitted which files, and which of them get a row in the teacher's table.
 
-A *hand-in* is one entry of the class's folder: a student's folder, archive or file. Each gets at least one row. `ours`
-are the files whose code, apart from comments and layout, is Coreto's own: the *starter* of an exercise, or its worked
-solution. They appear if a student has copied one, or has handed in the manual that `coreto guide --save` wrote.
+A submission (*hand-in*) is one entry of the class's folder: a student's folder, archive or file. Each gets at least one
+row. `ours` are the files whose code, apart from comments and layout, is Coreto's own: the *starter* of an exercise, or
+its worked solution. They appear if a student has copied one, or has submitted the manual that `coreto guide --save`
+wrote.
 """
 
 from __future__ import annotations

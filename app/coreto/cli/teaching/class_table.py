@@ -1,7 +1,7 @@
 """`coreto simulate FOLDER`, or several files: tests the exercises of a whole class, and prints a table for the teacher.
 
-`class_files` reads the files, `class_roster` gives each student's hand-in at least one row, and `judge_class` runs the
-solutions. The table also compares how many messages each solution sends with the number for Coreto's worked solution.
+`class_files` reads the files, `class_roster` gives each student's submission at least one row, and `judge_class` runs
+the solutions. The table also compares how many messages each solution sends against Coreto's worked solution.
 """
 
 from __future__ import annotations

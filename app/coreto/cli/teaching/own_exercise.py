@@ -59,7 +59,7 @@ class Solution(Node):
 
 
 class OwnExercise(NamedTuple):
-    """An exercise file that a worker has loaded without a mistake."""
+    """An exercise file that a worker has loaded successfully."""
 
     file: ExerciseFile
     exercise: Exercise

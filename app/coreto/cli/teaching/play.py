@@ -3,7 +3,7 @@
 A script is a fixed sequence of deliveries, timeouts and crashes among simulated servers (docs/design/scripts.md). Its
 comments, the *story*, explain each step. It can name a safety *rule*, which the user switches off with `without` to see
 what goes wrong. In this file, as in `simulator.script_player`, a *lesson* is such a parsed script, and a `Game` is one
-play of it.
+playthrough.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """`coreto check system` and `coreto check folder`: a group's whole system, and a whole class.
 
-The check runs a group's system, and saves a record of what happened. It then judges the record by the rules of an
-edition. A saved record can be judged again without running anything.
+The checker runs a group's system, and saves a record of what happened. It then evaluates the record against an
+edition's rules. A saved record can be re-evaluated without running anything.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
-"""`coreto check client`, `server`, `reference`, `pairs` and `list`: test single programs that somebody else wrote, and
-explain the rules. `check_class` has the subcommands for whole systems.
+"""`coreto check client`, `server`, `reference`, `pairs` and `list`: test individual third-party programs, and explain
+the rules. `check_class` has the subcommands for whole systems.
 
 This module turns the flags into a `CheckJob`, and prints the report, which has a *verdict* for each rule. The check
 itself runs in a second process, `coreto check … --prepared`, which `run_enclosed` starts and isolates if it can.

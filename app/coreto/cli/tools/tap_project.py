@@ -1,7 +1,7 @@
-"""`coreto tap FOLDER`: builds and starts a compose project, and shows it on the page and at a prompt.
+"""`coreto tap FOLDER`: builds and starts a compose project, and shows it in the web interface and at a prompt.
 
 A `ProjectRun` runs the containers and captures their traffic, and the `Tap` decodes it into events. Each event goes to
-the prompt, the page, the journal and a `Spool`: a temporary file from which the user can save the run later.
+the prompt, the web interface, the journal and a `Spool`: a temporary file from which the user can save the run later.
 """
 
 from __future__ import annotations
@@ -179,7 +179,7 @@ def _showing_progress() -> Iterator[_ProgressLines]:
 
 
 class _ProgressLines:
-    """Prints a line when an image begins and when it is ready. A terminal also shows the latest output."""
+    """Prints a line when an image build starts and when it finishes. A terminal also shows the latest output."""
 
     def __init__(self) -> None:
         self.latest = CountingLine(sys.stderr)

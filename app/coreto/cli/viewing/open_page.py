@@ -1,6 +1,6 @@
 """`coreto open`: serves the web interface, for a journal or a capture, or as the child process of a running cluster.
 
-A browser is waiting, so the start must be quick: each of the two ways imports only what it needs, inside its function.
+A browser is waiting, so startup must be fast: each mode lazily imports only what it needs.
 """
 
 from __future__ import annotations

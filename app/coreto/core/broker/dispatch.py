@@ -78,7 +78,7 @@ load."""
 
 
 class Dispatch:
-    """Passes the requests of clients to servers, and their replies back."""
+    """Passes client requests to servers, and their replies back."""
 
     def __init__(
         self, name: str, clock: ApplicationClock, settings: Settings, catalogue: Catalogue, cluster: str = ""

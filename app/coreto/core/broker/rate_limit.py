@@ -1,11 +1,11 @@
-"""Limits the requests of each client, so that one client cannot slow down the others.
+"""Rate-limits each client, so that one client cannot slow down the others.
 
 Each client has a token bucket: a request takes one token, and is refused as `overloaded` if there is none.
 
 Refusals are delayed, because many clients retry as soon as they are refused. A client that waits for each reply is
 slowed down by that delay.
 
-Writes stay in the log for ever, and a program could avoid its limit by opening many connections. So each write also
+Writes stay in the log forever, and a program could avoid its limit by opening many connections. So each write also
 takes a token from a second bucket, which belongs to its computer. A connection that was refused recently gets a token
 from that bucket only while it is at least half full. So a program that floods the broker leaves the other half to the
 other programs on its computer.

@@ -1,7 +1,7 @@
-"""Whether one server answers reads promptly (replication.md §7).
+"""Tracks whether a server answers reads promptly (replication.md §7).
 
-The broker times one read at each server. A server that is late gets no more reads while a prompt one exists. It gets
-*trials* instead: spare copies of reads that another server answers, so no client waits for them.
+The broker times one read at each server. A server that is late gets no more reads as long as a responsive one is
+available. It gets *trials* instead: spare copies of reads that another server answers, so no client waits for them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides which cluster a broker or a reference serves: only one at a time (rule M7 of docs/design/replication.md).
 
-A broker that gave requests to two clusters would lose messages: each cluster stores only its own. `coreto up` gives its
+A broker that sent requests to two clusters would lose messages: each cluster stores only its own. `coreto up` gives its
 broker and its reference the id of its cluster, which is then fixed. Any other broker or reference learns its cluster
 from the servers' heartbeats, by three rules.
 
@@ -14,7 +14,7 @@ from the servers' heartbeats, by three rules.
    each heartbeat says whether its sender has been served since it started (`was_served`). If not, its cluster must wait
    for `heartbeat_timeout` seconds, in which the former cluster can claim the broker.
 
-3. The servers of a waiting cluster must stop, and tell their user why, once both clusters have been alive for
+3. The servers of a waiting cluster must stop, and report why, once both clusters have been alive for
    `heartbeat_timeout` seconds.
 """
 

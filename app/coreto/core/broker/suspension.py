@@ -4,8 +4,8 @@ The broker answers each request within a time limit, which ends shortly before t
 suspended (by `/pause`, for example), requests wait in its socket, and the clients' timers are already running. If the
 limit began only when the broker reads such a request, the reply would come too late.
 
-A request that is read right after a suspension may have waited since its beginning. But it keeps enough of its limit
-(`broker_budget`, 4.5 s) to be sent to a server once (`copy_left_min`, 1 s). So it counts as at most 3.5 s old:
+A request that is read right after a suspension may have waited since the suspension began. But it keeps enough of its
+limit (`broker_budget`, 4.5 s) to be sent to a server once (`copy_left_min`, 1 s). So it counts as at most 3.5 s old:
 
     suspended       read at   counts as arrived at   time left
     10 s to 12 s    12 s      10 s                   2.5 s

@@ -1,7 +1,7 @@
-"""Knows which users have written in the last ten minutes.
+"""Tracks which users have written in the last ten minutes.
 
 Ten minutes can be millions of log entries, too many to read for a request. So a server notes each user's latest write
-as it applies the log. These notes are only in memory, and are no part of the replicated state. After a restart, each
+as it applies the log. These notes are only in memory, and are not part of the replicated state. After a restart, each
 request reads a bounded piece of the older log, and the answer is partial until the ten minutes are covered.
 """
 

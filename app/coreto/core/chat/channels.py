@@ -1,4 +1,4 @@
-"""Reads and writes the table rows that describe a channel, and those that say how far each user has read it.
+"""Reads and writes the table rows that describe a channel, and each user's read position in it.
 
 A name can pass from one channel to another: `a` is renamed to `b`, and somebody creates a new `a`. So whatever belongs
 to a channel is stored under its *id*, the log index at which it was created.
@@ -33,7 +33,7 @@ _NO_LIMIT = 1 << 40
 
 
 class ChannelRow(NamedTuple):
-    """A row of the table `channels`. It stays when the channel is renamed or deleted."""
+    """A row of the `channels` table. It stays when the channel is renamed or deleted."""
 
     creator: str
     """Empty if the channel belongs to everybody."""
@@ -58,7 +58,7 @@ class ChannelRow(NamedTuple):
 
 
 class ChannelIdentity(NamedTuple):
-    """A row of the table `channel_ids`."""
+    """A row of the `channel_ids` table."""
 
     name: str
     """The current name, or an empty string if the channel was deleted."""
@@ -71,7 +71,7 @@ class ChannelIdentity(NamedTuple):
 
 
 class ReadPosition(NamedTuple):
-    """A row of the table `places`: how far one user has read one conversation, and when they joined it."""
+    """A row of the `places` table: how far one user has read one conversation, and when they joined it."""
 
     read: int = 0
     """The log index up to which the user has read."""

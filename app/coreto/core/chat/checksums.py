@@ -1,9 +1,9 @@
 """Checksums of the tables that are derived from the log (rule D9 of docs/design/replication.md).
 
-The checksum of a table is the sum of the CRC-32 of its rows. A write subtracts the old rows and adds the new ones, so
-it need not read the others. If a row changes on the disk, or vanishes, the rows no longer add up to the checksum.
-Overwriting a damaged row does not hide that: the write subtracts the CRC of the damaged row, but the sum contains that
-of the original one, so the difference stays.
+A table's checksum is the sum of its rows' CRC-32s. A write subtracts the old rows and adds the new ones, so it need not
+read the others. If a row changes on the disk, or vanishes, the rows no longer add up to the checksum. Overwriting a
+damaged row does not hide that: the write subtracts the CRC of the damaged row, but the sum contains that of the
+original one, so the difference stays.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Turns the write of a client into a command of the log. Only the coordinator does this; `chat` applies the command on
-every server. `wire.log.Command` has a table of what `user`, `target` and `text` mean for each kind.
+"""Turns a client's write into a log command. Only the coordinator does this; `chat` applies the command on every
+server. `wire.log.Command` has a table of what `user`, `target` and `text` mean for each kind.
 
-To keep the log small, a message gets the simplest class that is enough:
+To keep the log small, a message gets the simplest class that can represent it:
 
 - `Command`: no further fields;
 - `SourcedCommand`: also `machine`, the address of the sender's computer;

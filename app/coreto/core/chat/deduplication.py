@@ -1,11 +1,11 @@
-"""Executes each write at most once, however often it is in the log (replication.md §7).
+"""Executes each write at most once, however many times it appears in the log (replication.md §7).
 
 A write can be logged twice for two reasons. The client may make several *attempts*: these have the same `id`. Or the
 broker may send several *copies* of one attempt: these have the same key (`RequestKey`). In that key, `session_id` names
 one run of the broker, and `seq` numbers its writes. With it comes `first_unanswered`, the lowest `seq` that the broker
 may still send again. The rules are tried in this order:
 
-1. The session is unknown, or an earlier command of it had a `first_unanswered` above this `seq`: ignore the command.
+1. The session is unknown, or one of its earlier commands had a `first_unanswered` above this `seq`: ignore the command.
 2. A command with this key was applied: return its outcome.
 3. The same request with the same id was applied: return its outcome.
 4. Otherwise execute the command.
@@ -45,7 +45,7 @@ _OUTCOME_COLUMNS = len(Outcome._fields)
 
 
 class EarlierAttempt(NamedTuple):
-    """A row of the table `requests`: the latest executed attempt at a request."""
+    """A row of the `requests` table: the latest executed attempt at a request."""
 
     outcome: Outcome
     order: Value

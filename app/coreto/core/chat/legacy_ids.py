@@ -1,4 +1,4 @@
-"""How commands of `APPLY_VERSION` 1 (`OldCommand`) recognise a client's retry. Today's rules are in `deduplication`.
+"""Retry detection for `APPLY_VERSION` 1 commands (`OldCommand`). The current rules are in `deduplication`.
 
 Every command in the log keeps the version of the rules by which it is applied. An old log must still produce the same
 state, so these rules never change.
@@ -40,7 +40,7 @@ class OldId(NamedTuple):
 
 
 class _StoredOutcome(NamedTuple):
-    """A row of the table `ids` or `session_outcomes`."""
+    """A row of the `ids` or `session_outcomes` table."""
 
     digest: object
     outcome: Outcome

@@ -3,11 +3,11 @@
 The teacher can *close* the class (nobody else writes), turn on *slow mode* (a pause between two messages), *mute* a
 user, and *hide* messages.
 
-Each decision is a log entry and changes the table `moderation`, so all servers store it. The coordinator checks each
+Each decision is a log entry and changes the `moderation` table, so all servers store it. The coordinator checks each
 new write against this table before the write enters the log.
 
-A muted user could log in again under another name. So the computer from which they wrote last is muted too; the log has
-the computer of each write.
+A muted user could log in again under another name. So the computer they last wrote from is muted too; the log records
+each write's source computer.
 
 Anybody can write under a name that is not protected by a secret code. So muting the author of such a message mutes only
 the computer that sent it, and not the name.

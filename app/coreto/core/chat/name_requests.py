@@ -1,7 +1,7 @@
 """Requests for protected names, from devices that lack the code (replication.md §7, "Name requests").
 
 A protected name can be used only with its secret *code* (see `protected_names`). A student who has lost the code asks
-the teacher for the name: the device makes up a new random code, and sends it with `claim`. The request gets four
+the teacher for the name: the device generates a new random code, and sends it with `claim`. The request gets four
 digits, which the device shows, so that the teacher can see whose request it is. It changes nothing for the name's owner
 until the teacher decides: `confirm` grants the request with these digits, and `admit` grants every request that is not
 *contested*. A request is contested if there is another one for the same name, or if the owner has written since.
@@ -31,7 +31,7 @@ _DIGITS = range(1000, 10_000)
 
 
 class NameRequest(NamedTuple):
-    """A row of the table `name_requests`, with its key."""
+    """A row of the `name_requests` table, with its key."""
 
     user: str
     code_hash: str
@@ -48,7 +48,7 @@ class NameRequest(NamedTuple):
 
 
 class NameRequests:
-    """Reads and changes the table `name_requests`."""
+    """Reads and changes the `name_requests` table."""
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables

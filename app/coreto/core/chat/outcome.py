@@ -1,4 +1,4 @@
-"""What the servers remember about an executed command, so that they can recognise and answer a repetition of it."""
+"""What the servers remember about an executed command, so that they can recognise and answer a retry."""
 
 from __future__ import annotations
 

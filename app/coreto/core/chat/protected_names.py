@@ -16,8 +16,8 @@ old code. If several owners were displaced in turn, the oldest is the *original*
     index 50  The teacher admits a device with the code B. It can use the name, but not read older private messages.
     index 60  Ana sends `protect` with A. The name is hers again, and B is refused.
 
-`Owners.check` is the one guard: a server calls it before it answers a read, and the coordinator before a write enters
-the log.
+`Owners.check` is the only access check: a server calls it before it answers a read, and the coordinator before a write
+enters the log.
 
 Wrong codes are not counted, because a classmate could use such a count to lock the owner out. A code is too long to be
 guessed.
@@ -45,7 +45,7 @@ DISPLACED_OWNERS_MAX = 40
 
 
 class Owner(NamedTuple):
-    """A row of the table `owners`."""
+    """A row of the `owners` table."""
 
     code_hash: str
     since: int
@@ -57,7 +57,7 @@ class Owner(NamedTuple):
 
 
 class Owners:
-    """Reads and changes the table `owners`."""
+    """Reads and changes the `owners` table."""
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables

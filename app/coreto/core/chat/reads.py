@@ -7,7 +7,7 @@ A text that a reader may not see is replaced with a note.
 is in `conversations`. A channel's id is the log index of its creation (`created`), and stays the same when the channel
 is renamed.
 
-"Topic" has two senses here. A `TopicRow`, in the table `topics`, is a channel or a user as the address of messages.
+"Topic" has two senses here. A `TopicRow`, in the `topics` table, is a channel or a user as the address of messages.
 `topic` and `topics` in a reply are the lines that describe channels.
 """
 
@@ -43,7 +43,7 @@ AFFECTED_MAX = 50
 
 
 class ReadContext(NamedTuple):
-    """What a server answers a read from."""
+    """The state that a server needs to answer a read."""
 
     chat: Chat
     log: ReplicatedLog

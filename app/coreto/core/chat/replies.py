@@ -1,8 +1,8 @@
-"""Creates the `data` of replies in the form of the course protocol (protocol.md §2).
+"""Builds the `data` of replies in the course protocol's format (protocol.md §2).
 
 That protocol fixes the words for `status`: "OK" for a stored message, and the Portuguese "sucesso" and "erro" for other
-successes and for failures. Coreto adds to an error its `code` (its kind) and its `rule`, the key of its sentence in the
-`Catalogue` of translations.
+successes and for failures. Coreto also gives each error a `code` (its kind) and a `rule`, the key of its sentence in
+the `Catalogue` of translations.
 """
 
 from __future__ import annotations

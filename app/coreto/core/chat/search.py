@@ -1,15 +1,15 @@
-"""Finds the messages that contain some words, in the whole history (replication.md §8, "Search").
+"""Searches the whole history for messages that contain the given words (replication.md §8, "Search").
 
 The inverted index (`word_index`) has *segments*, each for a range of log entries. For a word, a segment returns a
 *bitmap* of its entries. A search goes through the segments from the newest to the oldest, and intersects the bitmaps of
-its words. Entries that are in no segment yet are read from the log, so the result never depends on the index.
+its words. Entries that are not in a segment yet are read from the log, so the result never depends on the index.
 
 The server does nothing else during a search, so one request does a limited amount of work (see `WorkMeter`). The reply
 has the log index at which to continue, and any server can continue there.
 
-The index has every message command of the log, also refused, repeated and hidden ones, under the name that the channel
-had then. So each match is looked up in the tables `messages` and `moderation`. The index also has the *head* of each
-message: its author, and its channel or receiver.
+The index covers every message command in the log, including refused, repeated and hidden ones, under the name that the
+channel had then. So each match is looked up in the tables `messages` and `moderation`. The index also has the *head* of
+each message: its author, and its channel or receiver.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 A read looks first at the new changes, then at those that are being written, then at the disk. All changes up to the log
 index `checkpoint` are on disk. After a restart, the later entries of the log are applied again.
 
-The changes in memory form *layers*. With two disk writes under way, a read goes through these from right to left:
+The changes in memory form *layers*. With two disk writes in progress, a read goes through these from right to left:
 
     disk | layer of write 7 | layer of write 8 | new changes
 

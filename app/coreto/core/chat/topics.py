@@ -1,6 +1,6 @@
 """Looks up users and channels.
 
-Users and channels are both *topics*: names to which messages are sent. So they share the table `topics`, whose keys are
+Users and channels are both *topics*: names to which messages are sent. So they share the `topics` table, whose keys are
 ("user", name) and ("channel", name).
 """
 
@@ -12,7 +12,7 @@ from coreto.core.chat.tables import Tables
 
 
 class TopicRow(NamedTuple):
-    """A row of the table `topics`."""
+    """A row of the `topics` table."""
 
     last_seq: int
     """The number of messages in the channel, or of direct messages to the user."""

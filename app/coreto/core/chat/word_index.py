@@ -1,8 +1,8 @@
 """An index of the words in the log, in segments (replication.md §8, "Search").
 
-This is an inverted index. A *segment* covers consecutive entries of the log. Its *vocabulary* has each different word
-of their messages once, with the entries in which that word occurs. Users search for parts of words, so a search scans
-this vocabulary, which is much shorter than the texts, and reads the entries only for the words that match. A second
+This is an inverted index. A *segment* covers consecutive entries of the log. Its *vocabulary* lists each distinct word
+in their messages, with the entries in which that word occurs. Users search for parts of words, so a search scans this
+vocabulary, which is much shorter than the texts, and reads the entries only for the words that match. A second
 vocabulary has the *heads* of the messages: who wrote to whom. A *term* is a word or a head, and its *posting* is the
 set of its entries.
 
@@ -220,10 +220,10 @@ class GrowingSegment:
 
 
 class StoredSegment:
-    """A row of the table `search`; implements `Segment`.
+    """A row of the `search` table; implements `Segment`.
 
     The row has two vocabularies, the words and the heads, each divided into pages. The pages are numbered from 0, first
-    those of the words and then those of the heads. Each has a row in the table `postings`, with a `_Posting` for each
+    those of the words and then those of the heads. Each has a row in the `postings` table, with a `_Posting` for each
     of its terms.
     """
 
@@ -374,7 +374,7 @@ def _bitmap_of(offsets: bytes | bytearray) -> int:
 
 
 class Indexer:
-    """Adds the applied entries to the index, in the pauses when the log does not grow."""
+    """Indexes applied entries whenever the log stops growing."""
 
     def __init__(self, chat: Chat, log: ReplicatedLog, segment_entries: int) -> None:
         """`segment_entries`: the entries after which a segment is full."""

@@ -3,15 +3,15 @@
 The client keeps its connection to the broker, and at most one other. If the broker is gone, or fails to answer, the
 client *searches*: it sends a *probe* (a `status` request) to one server after the other, the coordinator first. It
 takes the first that belongs to the same cluster and has a coordinator. A *round* tries each server once. If the first
-round finds none, any server of the cluster will do: it holds a write during an election, or refuses it for the true
+round finds none, any server of the cluster will do: it holds a write during an election, or refuses it with the real
 reason.
 
-An unplugged computer closes no connection, and at first it looks like a slow one. So if a reply from another computer
-is late, the client probes that endpoint. If the probe's reply is late too, the client searches for a server, but it
-keeps using the broker until one has answered.
+An unplugged computer does not close its connections, and at first it looks like a slow one. So if a reply from another
+computer is late, the client probes that endpoint. If the probe's reply is late too, the client searches for a server,
+but it keeps using the broker until one has answered.
 
-A request that is under way may be stored although its reply is lost. So the client leaves an endpoint that works only
-while it waits for no reply.
+A request that is in progress may be stored although its reply is lost. So the client only leaves a working endpoint
+when it has no requests outstanding.
 
 For example, the cable of a remote broker is pulled, on a fast network:
 
@@ -21,8 +21,8 @@ For example, the cable of a remote broker is pulled, on a fast network:
            It answers, and requests go to it. If it did not, the next server would be tried at 1.35 s (`_search_at`).
            From now on the broker gets a probe every second (`_probe_broker_at`), until it answers one.
 
-Clients learn the servers' addresses beforehand: now and then a request asks for the list of servers, which comes with
-its reply. If the client knows the reference, it also asks that at the end of each round, to find new servers.
+Clients learn the servers' addresses beforehand: a request periodically asks for the list of servers, which comes with
+its reply. If the client knows the reference, it also queries it at the end of each round, to find new servers.
 """
 
 from __future__ import annotations
@@ -88,8 +88,8 @@ class _ServerState(Enum):
 class EndpointChoice:
     """Decides where the client's requests go, and which probes to send.
 
-    The driver holds a connection to the broker, and a second one to `address` unless that is empty. It opens the second
-    one anew whenever `generation` changes. It sends requests to `current`.
+    The driver holds a connection to the broker, and a second one to `address` unless that is empty. It reopens the
+    second one whenever `generation` changes. It sends requests to `current`.
     """
 
     def __init__(

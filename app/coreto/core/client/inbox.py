@@ -6,10 +6,10 @@ returns. The next fetch of a topic is due:
 
 - soon, if the topic is *behind*: a message has been announced, but not delivered;
 - after `POLL_INTERVAL`, while the proxy is down, so that the history takes the proxy's place;
-- otherwise after `Settings.tail_poll` without news, because the latest publication may have been lost.
+- otherwise after `Settings.tail_poll` without new messages, because the latest publication may have been lost.
 
-The messages of a channel have the numbers 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again.
-But log indexes always increase. So they show whether a message is new.
+The messages of a channel are numbered 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again. But
+log indexes always increase, so they show whether a message is new.
 
 A channel's *id* (`created`) is the log index of its creation. Once it is known, each fetch carries it, so the reply
 says if the channel was renamed or removed. The subscription then moves to the new name, or waits for a *successor*: the
@@ -68,7 +68,7 @@ class Fetch(msgspec.Struct, frozen=True):
 
 
 class ChannelChange(msgspec.Struct, frozen=True):
-    """A change of a subscribed channel. `text` is the new name, or the new topic (empty for none)."""
+    """A change to a subscribed channel. `text` is the new name, or the new topic (empty for none)."""
 
     channel: str
     change: Literal["topic", "rename", "remove"]

@@ -1,10 +1,9 @@
-"""Measures the network between a client and its cluster, so that waits can follow it (replication.md §7).
+"""Measures round trips between a client and its cluster, so that timeouts adapt to the network (replication.md §7).
 
-Every fixed wait of a client is chosen for a fast network. On a slow one, the client adds some round trips to it. There
-are two estimates, for two kinds of wait. One kind ends with a search for another server. Ending it too early does no
-harm, so it uses the `median` round trip. The other kind ends with giving up. Giving up too early loses a message, or
-reports a live role as down, so this kind uses the `worst` recent round trip, which includes the packets that TCP had to
-send again.
+The client's fixed timeouts assume a fast network. On a slow one, the client extends them by a few round trips, using
+one of two estimates. A timeout that only triggers a search for another server is harmless if it fires early, so it uses
+the `median` round trip. Giving up too early loses a message or reports a live role as down, so those timeouts use the
+`worst` recent round trip, which includes TCP retransmissions.
 """
 
 from __future__ import annotations

@@ -1,14 +1,14 @@
 """Retries the requests of Coreto's client until they are answered.
 
-Each sending of a request is an *attempt*. All attempts of a write use the same random id, so the cluster executes the
-write at most once (replication.md §7, "The client key"). The result is an error only if every attempt failed. If no
+Each transmission of a request is an *attempt*. All attempts of a write use the same random id, so the cluster executes
+the write at most once (replication.md §7, "The client key"). The result is an error only if every attempt failed. If no
 attempt succeeded and the outcome of one is unknown, the result is `unknown`.
 
 An error counts only if it is the reply to the latest attempt. An earlier attempt may fail although a later one
 succeeds, for example because the user has logged in since.
 
 While the broker is down, a request goes directly to a server. That weakens a refusal. A broker numbers the attempts
-that pass through it, so the servers execute no earlier one once the log has a later one that was refused. Direct
+that pass through it, so the servers never execute an earlier one once the log has a later one that was refused. Direct
 attempts have no such order. So if any attempt was direct, and one has no known outcome, we report a refusal as
 `unknown`: that attempt may still arrive and succeed.
 

@@ -82,8 +82,8 @@ class Round(msgspec.Struct, eq=False):
 class Berkeley:
     """On the coordinator, synchronises the clocks of all servers. On a follower, corrects the follower's own clock.
 
-    `ClockFollower` applies the adjustments to our own clock, on the coordinator too. `ExternalClocks` talks to servers
-    that somebody else wrote.
+    `ClockFollower` applies the adjustments to our own clock, on the coordinator too. `ExternalClocks` talks to
+    third-party servers.
     """
 
     def __init__(self, context: Context, replica: Replica, membership: Membership) -> None:

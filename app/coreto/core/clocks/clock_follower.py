@@ -25,7 +25,7 @@ DRIFT_SECONDS_MIN = 10.0
 
 
 class RoundId(NamedTuple):
-    """Names a round. A later round compares as greater."""
+    """Identifies a round. A later round compares as greater."""
 
     epoch: Epoch
     number: int

@@ -1,4 +1,4 @@
-"""Reads the clock of another server, after Cristian, "Probabilistic clock synchronization", 1989.
+"""Reads the clock of another server, following Cristian, "Probabilistic clock synchronization", 1989.
 
 The other server reads its clock at some moment between our request and its reply. If we assume that this was halfway
 between them, the error is at most half the round trip. So we ask a few times, and keep the fastest reply.

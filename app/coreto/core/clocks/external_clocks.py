@@ -1,7 +1,7 @@
 """Lets the Berkeley algorithm (see `berkeley`) also read and set the clocks of external servers, such as a student's
 own, if the reference lists them.
 
-They understand the `clock` request of the course protocol, which returns the time or sets it. They do not count towards
+They understand the `clock` request in the course protocol, which returns the time or sets it. They do not count towards
 the average, because anybody can add a name to the reference's list. They are set only if the difference is larger than
 the error of the measurement.
 """

@@ -43,7 +43,7 @@ JOIN_TIMEOUT_WITHOUT_REFERENCE = 600.0
 
 
 class Member(NamedTuple):
-    """A server that waits for a new cluster."""
+    """A server waiting for a new cluster to form."""
 
     replica: str
     name: str
@@ -51,7 +51,7 @@ class Member(NamedTuple):
 
 
 class MemberAnnouncement(msgspec.Struct, frozen=True):
-    """The message with which a server without data makes itself known to the other servers."""
+    """Announces a server without data to the other servers."""
 
     count: int
     """The number of servers that the new cluster should have."""

@@ -1,8 +1,8 @@
 """Lets a coordinator notice that it has lost its majority (check-quorum; replication.md C3, Raft thesis §6.2).
 
-A coordinator on the minority side of a partition receives no message that says that it was replaced. So it records
-when each peer last replied. If no majority has replied for `quorum_timeout` seconds, it steps down, and its clients
-look for another server.
+A coordinator on the minority side of a partition is never notified that it has been replaced. So it records when each
+peer last replied. If no majority has replied for `quorum_timeout` seconds, it steps down, and its clients look for
+another server.
 """
 
 from __future__ import annotations

@@ -6,12 +6,12 @@ algorithm. After this round, the voter becomes a candidate under two conditions:
 
 - Pre-vote: a majority, including this server, has no live coordinator. So a server that has only lost its own
   connections cannot depose a healthy coordinator (Raft thesis §9.6).
-- Bully: no server of higher rank has replied. Otherwise this server *yields* to it: that server starts a round of its
-  own when it receives ours (Garcia-Molina 1982).
+- Bully: no server of higher rank has replied. Otherwise this server *yields* to it: that server starts its own round
+  when it receives ours (Garcia-Molina 1982).
 
 An unfit server (see `fitness`) counts as lower than all others.
 
-A server of higher rank may reply, and still be unable to reach a majority. So a server yields only twice, and then
+A higher-ranked server may reply, and still be unable to reach a majority. So a server yields only twice, and then
 becomes a candidate anyway (Omni-Paxos, EuroSys 2023, §2).
 
 Safety does not depend on this module: a candidate must still collect promises (see `candidacy`).

@@ -2,7 +2,7 @@
 
 The coordinator sends every follower an APPEND (the message that carries log entries) several times a second, and each
 one counts as a heartbeat. A follower that receives none for its *election timeout* suspects the coordinator, and starts
-an election. The suspicion may be wrong, because a slow or cut-off coordinator looks the same as a dead one.
+an election. The suspicion may be wrong, because a slow or cut-off coordinator looks the same as a crashed one.
 
 The timeout is random, so that the followers rarely start at the same moment (Raft §5.2). It is shorter for servers of
 higher rank, so that the server that will win usually starts first. By default it is 1.0 to 1.5 s, plus 0.2 s for each

@@ -1,7 +1,7 @@
 """Decides whether this voter is *unfit* to coordinate, and who should replace it (replication.md §6.6).
 
-Each voter judges only itself. In every round it compares its `Vitals` with those of its peers. The round is *bad* if a
-peer reaches more (a majority, the broker, the proxy), or reaches the same and is far faster. A fault that all voters
+Each voter evaluates only itself. In every round it compares its `Vitals` with those of its peers. The round is *bad* if
+a peer reaches more (a majority, the broker, the proxy), or reaches the same and is far faster. A fault that all voters
 share therefore makes nobody unfit.
 
 One bad round proves little, so a `Debounce` turns the rounds into three states:
@@ -11,7 +11,7 @@ One bad round proves little, so a `Debounce` turns the rounds into three states:
     suspected   a round is bad                      no                       no
     unfit       the score reaches its maximum       if a peer is better      no
 
-An unfit voter stays so until its own fault has ended, even if its peers get worse.
+An unfit voter stays unfit until its own fault clears, even if its peers get worse.
 
 Safety does not depend on this file: it only chooses who tries to become the coordinator.
 """
@@ -26,7 +26,7 @@ from coreto.wire.vitals import DESTINATIONS, UnfitReason, Vitals
 
 
 class Margin(NamedTuple):
-    """How much longer than another a delay must be to matter. It must exceed both limits."""
+    """The smallest difference between two delays that matters. The difference must exceed both limits."""
 
     extra_seconds: float
     factor: float
@@ -109,7 +109,8 @@ def _is_last_resort(peer: Vitals, own: Vitals) -> bool:
 
 
 class Debounce:
-    """Tells a lasting fault from a hiccup. A score rises with the time in bad rounds, and falls in good ones (F3)."""
+    """Distinguishes a persistent fault from a hiccup. A score rises with time spent in bad rounds, and falls during
+    good ones (F3)."""
 
     def __init__(self) -> None:
         self.is_lasting = False

@@ -26,7 +26,7 @@ HEARTBEATS_MISSED = 2.5
 
 
 class Follower:
-    """Replies to the APPEND of coordinators."""
+    """Handles APPENDs from coordinators."""
 
     def __init__(self, context: Context, replica: Replica, election: Election) -> None:
         self._log = context.log

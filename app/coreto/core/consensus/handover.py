@@ -1,15 +1,15 @@
-"""Hands the role of coordinator over to a server of higher rank, or away from an unfit one (replication.md §6.5).
+"""Hands the role of coordinator over to a higher-ranked server, or away from an unfit one (replication.md §6.5).
 
-This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A server of higher rank that
+This is Raft's leadership transfer (thesis §3.10), except that the *target* asks for it. A higher-ranked server that
 returns starts as a follower. Once its log has kept up with the coordinator for the *handover delay*, it sends
 `HandoverRequest`. If the coordinator (the *source*) agrees, it accepts no new commands, waits until the target (its
 `successor`) has the whole log on disk, and sends `TimeoutNow`. The target becomes a candidate, and the voters promise
 its epoch although their coordinator is alive.
 
-An unfit coordinator (see `fitness`) waits for no request: it chooses the target, and *offers* the role.
+An unfit coordinator (see `fitness`) does not wait for a request: it chooses the target, and *offers* the role.
 
 A server that keeps crashing must not cause one election after another (H4). So its delay doubles each time it becomes
-coordinator, and each time it finds no majority after a handover.
+coordinator, and each time it fails to reach a majority after a handover.
 
     target                              source (the coordinator)
     keeps up for the handover delay
@@ -44,7 +44,7 @@ EXTENSION_MAX = 8.0
 
 
 class HandoverTarget:
-    """Decides when a follower of higher rank asks to take over (H1, H4)."""
+    """Decides when a higher-ranked follower asks to take over (H1, H4)."""
 
     def __init__(self, settings: Settings, stored_delay: float) -> None:
         """`stored_delay`: the handover delay that was loaded from disk, or 0 for the default."""

@@ -1,8 +1,8 @@
 """Lets a server that is not a voter ask the coordinator for the log (replication.md §9, M1).
 
-Such a server is a *learner*: it copies the log, but does not count towards a majority. It repeats the message JOIN for
-as long as it wants to receive entries, because the coordinator forgets a silent learner, and a new coordinator knows
-none. The coordinator's side is in `core.consensus.membership`.
+Such a server is a *learner*: it copies the log, but does not count towards a majority. It repeats the JOIN message for
+as long as it wants to receive entries, because the coordinator forgets learners that stop sending, and a new
+coordinator starts with none. The coordinator's side is in `core.consensus.membership`.
 
 A voter that cannot find its cluster sends JOIN too, because it may have been removed while it was down.
 """
@@ -35,7 +35,7 @@ other, and JOIN would then bounce between them as fast as the network allows."""
 
 
 class Joiner:
-    """Sends JOIN while this server is not sure to be a voter."""
+    """Sends JOIN until this server is sure that it is a voter."""
 
     def __init__(
         self, context: Context, replica: Replica, election: Election, address: str, addresses: dict[str, str]

@@ -1,10 +1,10 @@
 """Finds out whether a pre-vote timed out only because its voters are slow (replication.md §6.1, E7).
 
 In a pre-vote, a server that suspects the coordinator asks all other voters whether they have lost it too (see
-`election`). Each such *round* has a number and a deadline. Slow voters need longer timeouts, but dead ones do not. Two
-kinds of reply show slowness, and make `TimeoutBackoff` lengthen the timeouts:
+`election`). Each such *round* has a number and a deadline. Longer timeouts help with slow voters, but not with crashed
+ones. Two kinds of reply show slowness, and make `TimeoutBackoff` lengthen the timeouts:
 
-- a reply to an earlier round, while we still try to reach a majority;
+- a reply to an earlier round, while we are still trying to reach a majority;
 - a reply from the coordinator that we suspected, to the round that this suspicion started.
 
 A new heartbeat from the suspected coordinator does not show that it was slow, because heartbeats also return when a
@@ -27,7 +27,7 @@ ROUNDS_KEPT = 32
 
 
 class Suspicion(NamedTuple):
-    """A coordinator that we suspect, and the round of the pre-vote that its silence started."""
+    """A suspected coordinator, and the pre-vote round that the suspicion triggered."""
 
     coordinator: str
     round: int

@@ -1,6 +1,6 @@
 """The members of the cluster: voters and learners (replication.md §9).
 
-A *learner* copies the log, but does not count towards a majority. It makes itself known by repeating the message JOIN
+A *learner* copies the log, but does not count towards a majority. It makes itself known by repeating the JOIN message
 (see `joining`), and only the coordinator keeps the list of learners. The voters are in the log.
 
 Voters change one at a time. Each membership change is a log entry with the whole new set of voters. Each server uses
@@ -15,10 +15,10 @@ for good; if the new disk were lost too, the two intact servers would not be a m
 
     {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
 
-A person changes the voters with `promote` and `remove`. The coordinator also does so by itself, in `_check_members`. It
-promotes learners while the cluster has fewer voters than it began with, and fewer than five. If a voter has been silent
-for ten minutes, it promotes a learner, if it has one, and then removes that voter. With the setting `votes_by_hand`,
-it promotes only a learner that has the name and the host of a voter.
+An operator changes the voters with `promote` and `remove`. The coordinator also does so automatically, in
+`_check_members`. It promotes learners while the cluster has fewer voters than it began with, and fewer than five. If a
+voter has not responded for ten minutes, it promotes a learner, if it has one, and then removes that voter. With the
+`votes_by_hand` setting, it promotes only a learner that has the name and the host of a voter.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Collects all messages and other effects of a server, and gives each message its Lamport value.
+"""Collects all messages and other effects of a server, and gives each message its Lamport timestamp.
 
-A message is stored as a function that creates it, so that it gets its Lamport value and its time at the moment when it
-leaves.
+A message is stored as a function that creates it, so that it gets its Lamport timestamp and its time when it is
+actually sent.
 
 A message that depends on a change, such as a promise, waits until that change is on disk (replication.md D1). It passes
 through three queues:
@@ -94,15 +94,15 @@ _BrokerAnswer = tuple[BrokerOrigin, Incoming, _ReplyData, str, int]
 
 
 class _HeldMessages(NamedTuple):
-    """Messages that may leave when a disk write has finished."""
+    """Messages that can be sent once a disk write finishes."""
 
     write_number: int
     messages: list[EffectMaker]
 
 
 class ServerIdentity(msgspec.Struct, frozen=True):
-    """Who a server is. `name` is what people call it, such as "s2". `replica` is the random id of its data folder, so a
-    new disk gives a new one. `cluster` is the id of its cluster, and `incarnation` counts its starts."""
+    """A server's identity. `name` is its display name, such as "s2". `replica` is the random id of its data folder, so
+    a new disk gives a new one. `cluster` is the id of its cluster, and `incarnation` counts its starts."""
 
     name: str
     replica: str

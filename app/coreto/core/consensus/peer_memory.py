@@ -7,8 +7,8 @@ acknowledged in that epoch. When the peer starts again, it sends HELLO with the 
 least that much (see `core.server.handshake`).
 
 Each time a server starts, it gets the next incarnation number and a random nonce. A HELLO with a number that we have
-seen is either repeated, or comes from a restored folder that counts the same number again. Only a repeated one has the
-same nonce.
+seen is either a duplicate, or comes from a restored folder that has reused the number. Only a duplicate has the same
+nonce.
 """
 
 from __future__ import annotations

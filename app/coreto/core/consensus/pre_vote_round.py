@@ -14,7 +14,7 @@ from coreto.wire.peer import PreVoteReply
 
 
 class RoundState(Enum):
-    """How far a round has come."""
+    """The state of a pre-vote round."""
 
     COLLECTING = auto()
     """We wait for replies, until the deadline."""

@@ -1,7 +1,7 @@
 """What the coordinator knows about the log of one follower (see `replication`).
 
-The coordinator sends entries in the message APPEND, which is Raft's AppendEntries. Each one has a rising sequence
-number, `seq`, which its reply repeats.
+The coordinator sends entries in the APPEND message, which is Raft's AppendEntries. Each one has an increasing sequence
+number, `seq`, which its reply echoes.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from coreto.core.consensus.retransmission import LossDetector, MessageSize
 
 
 class Progress:
-    """The state of the replication to one peer. `next_index` and `match_index` are `nextIndex` and `matchIndex` in
-    Raft's Figure 2."""
+    """Replication state for one peer. `next_index` and `match_index` are `nextIndex` and `matchIndex` in Raft's Figure
+    2."""
 
     def __init__(self, next_index: int, message_size: MessageSize) -> None:
         self.next_index = next_index

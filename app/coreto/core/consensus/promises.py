@@ -5,8 +5,8 @@ promises only an epoch that is newer than all it has promised before, and the pr
 then on the voter rejects every older epoch. So once a majority has promised, the former coordinator can commit nothing
 more, and the logs in those promises have every committed entry. `candidacy` is the other half.
 
-For example, s1 has promised epoch 4, and its coordinator is silent. A PREPARE for epoch 5 gets a promise. A later one
-for epoch 4 gets `StaleEpoch`, even after s1 has restarted.
+For example, s1 has promised epoch 4, and its coordinator is not responding. A PREPARE for epoch 5 gets a promise. A
+later one for epoch 4 gets `StaleEpoch`, even after s1 has restarted.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from coreto.wire.peer import Entries, Fetch, Prepare, Promise
 
 
 class Promiser:
-    """Replies to the PREPARE and the FETCH of candidates."""
+    """Handles PREPARE and FETCH from candidates."""
 
     def __init__(self, context: Context, replica: Replica, election: Election) -> None:
         self._log = context.log

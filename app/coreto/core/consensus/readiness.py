@@ -1,11 +1,11 @@
 """Tracks whether a server may take part in elections yet, and whether it is cut off from the majority.
 
 A server that has just started sends HELLO, to let the voters check that its disk is not an old copy. It may start an
-election only after a majority has accepted that (replication.md D6). If it was started together with a server of higher
-rank, it also gives that server some time to come up, because the highest rank should win (E8).
+election only after a majority has accepted that (replication.md D6). If it was started together with a higher-ranked
+server, it also gives that server some time to come up, because the highest rank should win (E8).
 
 A server is *cut off* if its latest attempts to reach a majority have all failed. Then it refuses writes at once.
-Otherwise it would keep them for a few seconds, in the hope that an election ends.
+Otherwise it would hold them for a few seconds, waiting for an election to finish.
 """
 
 from __future__ import annotations

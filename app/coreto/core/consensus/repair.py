@@ -1,6 +1,6 @@
 """Repairs a damaged log: fetches intact copies of the damaged entries from other servers.
 
-`Repair` runs in place of the normal server until the log is whole (replication.md §3, D5; Alagappan et al.,
+`Repair` runs in place of the normal server until the log is intact (replication.md §3, D5; Alagappan et al.,
 "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018, §3). The server may have acknowledged a damaged entry,
 and the majority that committed the entry may depend on this server. So a server with a damaged log neither votes nor
 truncates its log. It requests copies of the damaged entries from all peers, and accepts them in two cases:
@@ -16,7 +16,7 @@ was never committed. So we go back, one batch at a time, to the last batch that 
 after it.
 
 The committed log may end before our damaged entries do, and in a quiet chat it never reaches them. So each reply also
-names the epoch of the sender's last committed entry. If our entry at that index has another epoch, the logs differ
+names the epoch of the sender's last committed entry. If our entry at that index has a different epoch, the logs differ
 there, and we replace the end of ours in the same way.
 
 The other servers remember how long our log was, and halt a server that returns with a shorter one, because its disk

@@ -1,4 +1,4 @@
-"""One replica of the log: its role, its epochs, and the changes between roles.
+"""One replica of the log: its role, its epochs, and the role transitions.
 
 Each epoch has at most one coordinator (replication.md §6; its §12 lists the papers). A server *promises* an epoch to a
 candidate, which is its vote (`Promiser`), and from then on it rejects every message from a lower epoch. A server is in

@@ -8,7 +8,7 @@ back.
 An entry is committed when a majority of the voters has it on disk. Only entries of our own epoch are counted; older
 ones are committed together with the noop (Raft §5.4.2, Figure 8).
 
-Every APPEND has a sequence number, `seq`, which its reply repeats. It shows which APPENDs are still in flight, and
+Every APPEND has a sequence number, `seq`, which its reply echoes. It shows which APPENDs are still in flight, and
 whether a majority still followed us *after* a read arrived (ReadIndex, Raft thesis §6.4).
 """
 

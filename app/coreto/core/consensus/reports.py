@@ -1,7 +1,7 @@
 """Creates the journal events about a server's elections and log entries.
 
-The prompt's `/why` and the web page explain an election from these events. Nothing in the protocol depends on them. The
-values of `reason`, `outcome` and `step` are codes; see the events in `journal.election_events`.
+The prompt's `/why` and the web interface explain an election from these events. Nothing in the protocol depends on
+them. The values of `reason`, `outcome` and `step` are codes; see the events in `journal.election_events`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Decides when to resend a large message of log entries or snapshot rows, and how large it may be (replication.md §10).
 
 On a slow link a large message takes seconds, and every later message waits behind it. A timer cannot tell such a
-message from a lost one, and each needless copy makes the link slower still. So no timer repeats it:
+message from a lost one, and each needless copy makes the link slower still. So it is never resent on a timer:
 
 - R1: A link keeps messages in order. So we send a small *probe* behind the large message, or behind the request for
   it. If the probe is answered first, the large message was lost, and only then is it sent again (`LossDetector`,
@@ -26,7 +26,7 @@ SHRINK_ABOVE = 0.5
 
 
 class LossDetector:
-    """Tells whether the answer to a probe proves that a large message was lost (R1). Probes have rising numbers.
+    """Decides whether the reply to a probe proves that a large message was lost (R1). Probes have increasing numbers.
 
     Only a probe that was sent after the latest copy of the message proves anything. For example, we send the message,
     and the probes 1 and 2. The answer to 1 arrives without the message, so we send a copy. The answer to 2 then says
@@ -46,7 +46,7 @@ class LossDetector:
 
 
 class NextMessage(Enum):
-    """What a server that waits for a large reply sends next."""
+    """What a server sends next while it waits for a large reply."""
 
     REQUEST = auto()
     PROBE = auto()
@@ -107,7 +107,7 @@ class PendingReply:
 
 
 class ProgressTimer:
-    """Measures how long a transfer has made no progress (R2)."""
+    """Measures how long a transfer has been stalled (R2)."""
 
     def __init__(self, now: float) -> None:
         self._last_progress_at = now
@@ -122,9 +122,9 @@ class ProgressTimer:
 class MessageSize:
     """Chooses how many bytes of entries one message to a peer may carry (R3).
 
-    A message is *full* if more entries were waiting than it could carry. We time one full message at a time, from its
-    sending until the peer reports that it has the entries. The fastest such time is our estimate of the plain round
-    trip. What a message takes beyond that is its *delay*, which comes from its own size and from the messages queued
+    A message is *full* if more entries were waiting than it could carry. We time one full message at a time, from when
+    it is sent until the peer reports that it has the entries. The fastest such time is our estimate of the plain round
+    trip. Any time beyond that is the message's *delay*, which comes from its own size and from the messages queued
     before it.
 
     For example, if the fastest took 0.05 s, then a message that takes 0.10 s doubles `limit`, and one that takes 0.70 s

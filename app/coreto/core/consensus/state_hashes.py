@@ -2,11 +2,11 @@
 
 The same log must give the same chat tables on every server, and the state hash checks that. After every `HASH_INTERVAL`
 entries each server records the index and the hash. Such a pair is *agreed* once a majority has it.
-`core.server.divergence_check` halts a server that has another hash at that index.
+`core.server.divergence_check` halts a server that has a different hash at that index.
 
 A server that has installed a snapshot (a copy of another server's tables) is *unverified*: it has inherited its hash,
-and repeats any mistake of its source. So it does not count towards that majority until one of its hashes has been
-agreed on (N6).
+and shares any error in its source. So it does not count towards that majority until one of its hashes has been agreed
+on (N6).
 
 For example, of three voters s1 has (2000, x), and s2, which is unverified, has (2000, x) too. That is not agreed yet.
 It is agreed once s3 reports (2000, x). If s3 reports (2000, y), the hash is *disputed*.

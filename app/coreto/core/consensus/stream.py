@@ -7,9 +7,9 @@ Elections stay as they are, but replication changes:
 - The coordinator appends its entries to the stream, and sends the other servers only heartbeats. It appends a message
   only after it has read its previous message from the stream.
 - Every server reads the stream in order. An entry that it has read is committed.
-- The most up-to-date log is the stream itself, so a candidate adopts no entries of other servers. It begins its epoch
-  with a noop (an empty entry). If the stream refuses that because of newer messages, it reads these and appends the
-  noop again.
+- The most up-to-date log is the stream itself, so a candidate does not adopt entries from other servers. It begins its
+  epoch with a noop (an empty entry). If the stream refuses that because of newer messages, it reads these and appends
+  the noop again.
 
 A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
 refuses all messages of the old coordinator.

@@ -25,7 +25,7 @@ OVERDUE_MAX = 4.0
 
 
 class TimeoutBackoff:
-    """The factor by which the timeouts of elections, candidates and coordinators are multiplied."""
+    """The multiplier for election, candidate and coordinator timeouts."""
 
     def __init__(self) -> None:
         self._doublings = 0

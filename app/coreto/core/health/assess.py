@@ -1,13 +1,13 @@
-"""Concludes the state of a cluster from observations. No other code decides who is down, or whether the chat works.
+"""Derives the state of a cluster from observations. No other code decides who is down, or whether the chat works.
 
 A server's own status is not enough: a coordinator that was cut off claims its role for another second. So the service
 is `working` only after a majority has *confirmed* the coordinator during the check, as in etcd's health check. That
 coordinator then reports, for each voter, how far it is behind and how long it has been silent (a `Copy`). The
-supervisor reports which programs run, and the reference lists the servers that send it heartbeats.
+supervisor reports which programs are running, and the reference lists the servers that send it heartbeats.
 
-The conclusions rest on replies, so a real firewall gives the same service and the same voters as the injected fault
-`/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without a
-coordinator, and a slow disk that no write has revealed yet.
+The conclusions are based on replies, so a real firewall gives the same service and the same voters as the injected
+fault `/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without
+a coordinator, and a slow disk that no write has revealed yet.
 
 `state` defines the possible results. Begin at `_Assessment.state`, then read `_service` and `_voter`. A *blank* voter
 is one that has returned with an empty disk. It has a voter's name, but reports the role "learner", and cannot vote yet.

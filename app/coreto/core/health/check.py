@@ -4,14 +4,14 @@
 A check begins with three kinds of *questions*, all at once:
 
 - It asks the broker for a status of the level `linear`. Only the coordinator answers that, and only after a majority
-  has confirmed that it still coordinates (Raft's ReadIndex). So this *confirmation* shows that writes would work,
-  although nothing is written.
+  has confirmed that it is still the coordinator (Raft's ReadIndex). So this *confirmation* shows that writes would
+  work, although nothing is written.
 - It asks the reference for its list of live servers.
 - It asks each voter for its status, at the voter's own port.
 
 In a healthy cluster that takes one round trip. Otherwise the check repeats its questions for a while, because much of
 what looks like a fault ends within a second: a server that has just started has no contact with the coordinator yet. A
-state that the previous check found too (`Memory`) needs no such wait, so a lasting fault costs little.
+state that the previous check found too (`Memory`) needs no such wait, so a persistent fault costs little.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Computes what follows from the network links that are known to be cut: who reaches whom, and how many more failures a
-majority survives. `assess` uses it with the cuts that were injected, such as those of `/partition`.
+"""Given the links known to be cut, computes which servers can reach each other, and how many more failures a majority
+can survive. `assess` uses it with the cuts that were injected, such as those of `/partition`.
 
-A coordinator must reach a majority directly, because servers relay no messages. For example, if only the link between
-s1 and s2 is cut, s3 still reaches all three. But if s3 fails too, nobody reaches a majority.
+A coordinator must reach a majority directly, because servers don't relay messages. For example, if only the link
+between s1 and s2 is cut, s3 still reaches all three. But if s3 fails too, nobody reaches a majority.
 """
 
 from __future__ import annotations

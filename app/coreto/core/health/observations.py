@@ -1,8 +1,8 @@
-"""What a check of the cluster has seen, before any conclusion. `check` collects it, and `assess` interprets it.
+"""The raw data from a health check. `check` collects it, and `assess` interprets it.
 
 There are two sources: the programs' replies (`Observations`), and the supervisor's report on what it runs
 (`Processes`). `read_status` decodes a server's reply to the request `status`. The reply may come from an older server
-or a student's, so a field that is missing or has another type becomes None or empty, and never zero.
+or a student's, so a field that is missing or has the wrong type becomes None or empty, and never zero.
 """
 
 from __future__ import annotations

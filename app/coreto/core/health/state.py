@@ -1,6 +1,6 @@
-"""The result of a health check: `ClusterState`, which `assess` creates, and the prompt and the page show.
+"""The result of a health check: `ClusterState`, which `assess` creates, and the prompt and the web interface show.
 
-What no observation shows is `unknown` or None, and never counts as zero or as healthy. "The service" is what the
+Anything that was not observed is `unknown` or None, and never counts as zero or as healthy. "The service" is what the
 servers do together; a message also needs the broker, and `writes` takes that into account.
 """
 

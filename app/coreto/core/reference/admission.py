@@ -1,6 +1,6 @@
-"""Decides which servers the reference turns away.
+"""Decides which servers the reference rejects.
 
-The reference serves only one cluster, and tells the servers of others to stop (see `broker.served_cluster`).
+The reference serves only one cluster, and tells servers from other clusters to stop (see `broker.served_cluster`).
 
 Anybody can start an external server, so its requests are limited like those of clients. The teacher can *silence*
 computers: all of them by closing the class, or one by muting its user. An external server on a silenced computer cannot

@@ -2,11 +2,11 @@
 
 This runs in the reference; the servers' half is `consensus.bootstrap`. The first N servers that send their replica ids
 (the random ids of their data folders) become the initial voters (rule M0). This set is stored on disk before it is
-sent. There is no other set as long as this cluster lives.
+sent. No other set is chosen for the lifetime of the cluster.
 
 In the protocol and on disk, the set is called `genesis`. With N = 3, a server's request has `genesis: 3`. The first two
-servers get `waiting: 1` and `waiting: 2`, and ask again. The third, and from then on these two, get `genesis` with the
-three pairs of replica id and name.
+servers get `waiting: 1` and `waiting: 2`, and ask again. Once the third arrives, all three get `genesis` with the three
+(replica id, name) pairs.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _UNFORMED_CLUSTER = "unborn"
 
 
 class ClusterFormation:
-    """The servers that wait for a new cluster, and the initial voters of the latest one."""
+    """The servers waiting for a new cluster, and the initial voters of the latest one."""
 
     def __init__(
         self, initial_voters: dict[str, str], served: ServedCluster, store: Callable[[TableWrite], None]

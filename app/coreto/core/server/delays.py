@@ -1,6 +1,6 @@
 """Measures what this server's disk, processor and links would add to a write (replication.md §6.6).
 
-Each figure is a mean over the last two seconds, so a stall or a lost message counts by the time that it costs clients.
+Each figure is a mean over the last two seconds, so a stall or a lost message is weighted by the time it costs clients.
 A minimum or a median would hide it.
 """
 
@@ -41,7 +41,7 @@ class OwnDelays:
     """The delays of this machine, as of the latest round.
 
     A starved process cannot time its requests, because they wait unseen in its sockets. But it knows how long it meant
-    to sleep, and so by how much it woke too late.
+    to sleep, and so how late it woke up.
     """
 
     def __init__(self, sleep_max: float) -> None:

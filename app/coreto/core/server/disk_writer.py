@@ -5,7 +5,7 @@ There is one disk write at a time. Changes that arrive meanwhile go into the nex
 - *Primary changes* are part of every write: log entries, persistent values (for example a promise), and the pages of a
   snapshot. They are *urgent*, so they begin a write at once. Only if NATS keeps the log (`is_streamed`) may they wait
   too, as long as no message waits for them.
-- Rows of the derived tables can wait, because after a restart the server gets them again by applying the log.
+- Rows of the derived tables can wait, because after a restart the server rebuilds them by replaying the log.
 
 With the default settings, rows join a write that happens anyway once 500 entries have been applied (`flush_entries`).
 They begin a write of their own after 16 * 500 entries, or when the oldest change is 1 s old (`flush_after`).

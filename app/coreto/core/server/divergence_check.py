@@ -6,7 +6,7 @@ with its entries and heartbeats (APPEND).
 
 A server with a different hash has applied an entry wrongly, because of a bug or faulty memory. It halts without
 changing its files. But a server that has copied its tables from another (a snapshot) is *unverified* until it has an
-agreed hash, and its mistake may be inherited. It does not halt, but rebuilds its tables from its log.
+agreed hash, and it may have inherited the error. It does not halt, but rebuilds its tables from its log.
 """
 
 from __future__ import annotations

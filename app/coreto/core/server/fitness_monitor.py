@@ -1,9 +1,9 @@
-"""Collects the measurements from which `Fitness` decides, and acts on its verdict (replication.md §6.6).
+"""Collects measurements for `Fitness`, and acts on its verdict (replication.md §6.6).
 
 Twice a second a voter ends a *round*. In a healthy cluster it only checks its own delays. A voter *needs a comparison*
-if it sees a delay, lacks the proxy, or wants the role of a lower rank. It then sends every voter a `Ping` in each
-round, and they do the same for as long as anybody needs one. A `Ping` carries the sender's `Vitals`, and its `Pong`
-gives the round trip (F5).
+if it sees a delay, cannot reach the proxy, or wants to take over from a lower-ranked coordinator. It then sends every
+voter a `Ping` in each round, and they do the same for as long as anybody needs one. A `Ping` carries the sender's
+`Vitals`, and its `Pong` gives the round trip (F5).
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Tells the broker and the reference that this server is alive, and whether it is the coordinator.
 
-The heartbeat to the broker is the message READY. It leaves ten times a second, and at once when our role or the epoch
+The heartbeat to the broker is the READY message. It is sent ten times a second, and at once when our role or the epoch
 changes. The reference first gets a request for our rank, and then a heartbeat every second. The heartbeats between
 servers are APPEND messages, which `core.consensus` sends.
 
-A server is *idle* if its READY has had the same content for a few seconds. It then sends READY less often, to save
-processor time.
+A server is *idle* if its READY has had the same content for a few seconds. It then sends READY less often, to save CPU
+time.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ the process (E6)."""
 
 
 class Heartbeats:
-    """Sends the regular messages of one server to the broker and the reference."""
+    """Sends a server's periodic messages to the broker and the reference."""
 
     def __init__(
         self, context: Context, replica: Replica, election: Election, chat: Chat, addresses: PeerAddresses, rank: int

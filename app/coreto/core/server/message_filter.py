@@ -1,4 +1,4 @@
-"""Decides which messages from other servers a server handles at all.
+"""Filters incoming messages from other servers.
 
 Every message names its cluster, the replica id of its receiver, and the *incarnation* of its sender, which counts the
 sender's starts. Three kinds of messages are dropped:

@@ -10,9 +10,9 @@ read waits in the `ReadQueue`, which answers only a few in each iteration.
 A server must not call an election merely because its own process was suspended (E6). So the driver handles all input
 before it calls `tick`, and `wake` extends the timers after a long gap.
 
-Two shortcuts save processor time (`TimerPause`); a first reading can skip every line with `_pause`. Writes at the
+Two shortcuts save CPU time (`TimerPause`); on a first reading, skip every line with `_pause`. Writes at the
 coordinator, APPENDs and their acknowledgements are *routine* input, unless they change a role, an epoch or the voters.
-A *busy* server gets much routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server
+A *busy* server gets a lot of routine input, and runs its timers only every 10 ms (`_pause.is_on`). A *quiescent* server
 gets nothing but the same heartbeats, and skips the components that have no work.
 
 The other components, by what they do:

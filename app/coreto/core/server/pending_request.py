@@ -15,7 +15,7 @@ from coreto.wire.services import Incoming
 
 
 class RequestState(Enum):
-    """What a pending request waits for."""
+    """What a pending request is waiting for."""
 
     HELD = "held"
     """A write waits for a coordinator. On the coordinator, it waits for the end of a handover, or until

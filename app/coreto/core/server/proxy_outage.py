@@ -1,10 +1,11 @@
 """Keeps a coordinator's publications from being lost while it alone is cut off from the proxy (replication.md §8).
 
 A PUB socket drops messages silently, and a dead connection is noticed only seconds later. So the coordinator remembers
-when it published what. Once a peer shows that the proxy still runs, it moves the published index back to where the
-link may have failed, and stops publishing. Its successor continues from there, or it does if the link returns.
+when it published what. Once a peer shows that the proxy is still running, it moves the published index back to where
+the link may have failed, and stops publishing. Its successor continues from there, or it does so itself if the link
+recovers.
 
-If no voter reaches the proxy, nothing is held back: a dead proxy has lost its subscribers too.
+If no voter reaches the proxy, nothing is held back: a crashed proxy has lost its subscribers too.
 """
 
 from __future__ import annotations

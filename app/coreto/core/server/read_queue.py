@@ -1,7 +1,7 @@
 """Decides when each read is answered, so that reads never hold up heartbeats or writes (replication.md §8).
 
-A server has a single thread. If it answered a hundred reads in a row, its peers would take it for dead. So reads wait
-here, and each turn answers only a *slice* of them. `WorkMeter` says when the slice is used up.
+A server has a single thread. If it answered a hundred reads in a row, its peers would suspect that it had crashed. So
+reads wait here, and each turn answers only a *slice* of them. `WorkMeter` says when the slice is used up.
 
 A read can't be interrupted, so an expensive one overruns its slice. The queue then pauses for as long as the overrun,
 but only while writes are in progress.
@@ -31,7 +31,7 @@ PAUSE_SECONDS_MAX = 0.1
 
 
 class ReadQueue:
-    """The reads that the server is up to date enough to answer."""
+    """Queues the reads for which the server's state is recent enough."""
 
     def __init__(self, work: WorkMeter) -> None:
         self._work = work

@@ -1,7 +1,7 @@
-"""Recognises the heartbeats between servers that bring no news, so that an idle server can skip work (`TimerPause`).
+"""Detects unchanged heartbeats between servers, so that an idle server can skip work (`TimerPause`).
 
-A heartbeat is the coordinator's `Append` without entries, or a follower's reply to one. It brings no news if it says
-the same as the previous one from its sender. Only its sequence number and its clocks differ.
+A heartbeat is the coordinator's `Append` without entries, or a follower's reply to one. It is unchanged if it differs
+from its sender's previous one only in its sequence number and clocks.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Receives the requests of clients, and passes each to the component that answers it (replication.md §7).
+"""Receives client requests, and passes each to the component that answers it (replication.md §7).
 
 A request arrives in one of three ways: from the broker, from a follower that forwards it, or at the server's own port.
 In the first two cases it is dropped if the network has delivered it before (`DuplicateFilter`). Such a request is also
@@ -26,7 +26,7 @@ DIRECT_BUDGET = 4.5
 
 
 class RequestIntake:
-    """The entry point of all requests of one server."""
+    """The entry point for all requests to a server."""
 
     def __init__(
         self,

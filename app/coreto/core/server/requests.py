@@ -1,7 +1,7 @@
 """The pending requests of a server. Each gets exactly one reply (replication.md §7, §8).
 
 The broker may send *copies* of one write to several servers, and tells the client "not stored" only if all were
-refused. So replies must be true. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
+refused. So replies must be accurate. A write gets `ok` or `refused` only after its log entry was applied. `no_quorum`,
 `no_coordinator`, `overloaded` and `bad_request` are *definite* refusals: this copy of the request is not in the log and
 never will be. Once a write may be in the log, the only possible replies are `ok`, `refused` and `unknown`.
 
@@ -9,7 +9,7 @@ never will be. Once a write may be in the log, the only possible replies are `ok
     a read    READING (our state is too old)  ->  QUEUED, or FORWARDED if that lasts too long  ->  reply
 
 A write is *admitted* when the coordinator has checked it against the teacher's decisions and the owners of names
-(`write_admission`). A follower passes a request to the coordinator in the message FORWARD.
+(`write_admission`). A follower passes a request to the coordinator in the FORWARD message.
 """
 
 from __future__ import annotations

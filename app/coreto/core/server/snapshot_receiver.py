@@ -1,15 +1,15 @@
 """Gets a snapshot of the derived tables, instead of applying a long log entry by entry (replication.md §10).
 
-The log itself arrives as always, because it is the history of the chat. But a follower that is far behind does not
-apply it. It asks its coordinator for the tables (N1). They come in *pages* of rows, and each page in one or more
-messages, its *parts*. The follower stores the pages beside its own tables. The last page names the entry after which
-the tables have this state. When that entry is on our disk and committed, and our log has the sender's chain hash there,
-one transaction puts the new tables in place (N4). Then the server starts again from its disk, and applies the rest of
-the log.
+The log itself arrives as usual, because it is the history of the chat. But a follower that is far behind does not apply
+it. It asks its coordinator for the tables (N1). They come in *pages* of rows, and each page in one or more messages,
+its *parts*. The follower stores the pages beside its own tables. The last page names the entry after which the tables
+have this state. When that entry is on our disk and committed, and our log has the sender's chain hash there, one
+transaction puts the new tables in place (N4). Then the server starts again from its disk, and applies the rest of the
+log.
 
-A snapshot saves processor time, but adds to the bytes of the log. So the follower first *measures* the network: it
-stops applying for a moment, and counts the entries that arrive. If they are few, the network is slower than the
-processor, and the follower applies them as they come.
+A snapshot saves CPU time, but has to be transferred in addition to the log. So the follower first *measures* the
+network: it stops applying for a moment, and counts the entries that arrive. If there are few, the network is slower
+than the processor, and the follower applies them as they come.
 
 Until that one transaction, the old tables are untouched. So after any failure the server can drop the pages and apply
 the log (N5).
@@ -56,8 +56,8 @@ REPORT_SECONDS = 2.0
 
 
 class _Phase(Enum):
-    """How far the receiver has come. It goes through these in order, but skips MEASURING on a fast network. A failure
-    before INSTALLING leads back to IDLE."""
+    """The receiver's state. It goes through these in order, but skips MEASURING on a fast network. A failure before
+    INSTALLING leads back to IDLE."""
 
     IDLE = auto()
     """No snapshot is on its way. Only in this phase does the server apply entries."""

@@ -1,9 +1,9 @@
 """Sends snapshots of the derived tables to servers that are far behind (replication.md §10, N2 and N3).
 
 The sender cannot stop the chat, and has no room for a second copy of its tables. So it reads the live tables page by
-page, in the order of their keys. Rows change meanwhile, also rows that it has already sent. Each page therefore begins
-with all rows that have changed since the page before. When the last table has been read, the pages add up to exactly
-the present state.
+page, in key order. Rows change meanwhile, including rows that it has already sent. Each page therefore begins with all
+rows that have changed since the page before. When the last table has been read, the pages add up to exactly the current
+state.
 
 Each table is verified against its checksum as it is read, so a snapshot with a damaged row is never completed.
 
@@ -125,7 +125,7 @@ def _encode_changes(changes: Changes) -> list[bytes]:
 
 
 class SnapshotSender:
-    """Answers the requests for snapshots."""
+    """Handles snapshot requests."""
 
     def __init__(self, context: Context, chat: Chat) -> None:
         self._context = context

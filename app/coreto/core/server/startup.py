@@ -24,10 +24,10 @@ class VerifiableLog(LogView, Protocol):
 
 
 class Startup:
-    """Creates the state machine of a server, at its start and again whenever it must reload from its disk.
+    """Creates the state machine of a server, at startup and again whenever it must reload from its disk.
 
     A server reloads after its log was repaired, a snapshot was installed, or its damaged tables were discarded. The
-    process goes on, but for the other servers each reload is a restart: a new *incarnation*.
+    process keeps running, but for the other servers each reload is a restart: a new *incarnation*.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Reports the end of a server's log and its election timer, so that Coreto's web page can draw them.
+"""Reports the end of a server's log and its election timer, so that the web interface can draw them.
 
 The reports are events in the journal, and nothing in the protocol depends on them.
 """

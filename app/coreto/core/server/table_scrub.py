@@ -1,4 +1,4 @@
-"""Reads the derived tables again and again, to find damage before a client does (replication.md §3, D9).
+"""Continuously scans the derived tables to find damage before a client does (replication.md §3, D9).
 
 A *pass* reads all tables and compares their checksums. It is divided into short *steps*, so that the server keeps
 answering.

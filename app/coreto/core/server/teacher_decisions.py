@@ -23,7 +23,7 @@ them are applied."""
 
 
 class TeacherDecisions:
-    """Knows the latest decision in the coordinator's log."""
+    """Tracks the latest decision in the coordinator's log."""
 
     def __init__(self, shared: SharedLog, log: ReplicatedLog, chat: Chat) -> None:
         self._consensus = shared

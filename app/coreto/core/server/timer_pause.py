@@ -1,13 +1,13 @@
-"""Lets a busy server, and an idle one, skip most of its timers (hot-path.md).
+"""Lets a busy or idle server skip most of its timers (hot-path.md).
 
 Under load the loop of a server runs thousands of times a second, and nearly all iterations handle only *routine*
 messages: writes, log entries and their acknowledgements. After a series of those, the server is *busy*, and the timers
-for elections, members, clocks and heartbeats run only once in `PAUSE_SECONDS`. Any other input ends the pause at once.
-So a timer is at most `PAUSE_SECONDS` late, and only on a busy server.
+for elections, members, clocks and heartbeats run only once every `PAUSE_SECONDS`. Any other input ends the pause at
+once. So a timer is at most `PAUSE_SECONDS` late, and only on a busy server.
 
 An idle server has the opposite problem. Ten heartbeats a second wake it, and each time it would ask a dozen components
 for their timers and their work. So it becomes *quiescent*: it asks them once for their earliest deadline. Until then,
-or until any other input than a repeated heartbeat arrives, it only sends and answers heartbeats. No deadline is missed.
+or until any input other than a repeated heartbeat arrives, it only sends and answers heartbeats. No deadline is missed.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
     broker ──► coordinator ──► own disk ──────────────────┬──► reply and publication
                          └───► link ──► follower's disk ──┘    (the fastest majority)
 
-The link to the broker adds to the slower of the two branches. Nothing answers a publication, so the link to the proxy
+The broker link's delay is added to the slower of the two branches. Publications get no reply, so the link to the proxy
 is only either up or down.
 """
 

@@ -1,7 +1,7 @@
-"""The commands that are typed in the browser's chat. They are read by the prompt's parser.
+"""Handles commands typed in the web chat, using the prompt's parser.
 
-The browser carries out a chat command itself, with the same requests as its buttons. If it has no version of
-its own, it sends a chat command to `/chat/command`, and any other to `/run`.
+The browser carries out a chat command itself, with the same requests as its buttons. If it does not implement a
+command, it sends a chat command to `/chat/command`, and any other to `/run`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Finds how one message was stored: which server took it, which disks had it, and when it was confirmed.
+"""Traces how a message was stored: which server accepted it, which disks stored it, and when it was confirmed.
 
-The chat in the browser shows these steps, which are read from the journal: "taken" (the coordinator appended the
-entry), "disk" for each server that stored it or "stream" if NATS did, and "confirmed" (the answer was sent).
+The web chat shows these steps, which are read from the journal: "taken" (the coordinator appended the entry), "disk"
+for each server that stored it or "stream" if NATS did, and "confirmed" (the answer was sent).
 """
 
 from __future__ import annotations

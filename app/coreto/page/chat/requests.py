@@ -1,4 +1,4 @@
-"""The requests of the browser's chat. Each function runs in a thread of its tab, and may raise `ClientError`."""
+"""Web chat request handlers. Each function runs in one of its tab's threads, and may raise `ClientError`."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class ChatRequest(msgspec.Struct, kw_only=True):
 
 
 class LoginRequest(ChatRequest):
-    """Log in. A user who is in no channel joins `HOME_CHANNEL`."""
+    """Log in. A user who is not in any channel joins `HOME_CHANNEL`."""
 
     protect: bool = False
     """Whether to protect the name with `name_code`."""
@@ -146,7 +146,7 @@ def list_conversations(tab: TabSession, request: ConversationsRequest) -> JsonOb
 class HistoryRequest(ChatRequest):
     """Read a page of a conversation; the latest one by default.
 
-    `before` and `after` are numbers of messages (`seq`) in a channel, and log indexes in a direct chat.
+    `before` and `after` are message numbers (`seq`) in a channel, and log indexes in a direct chat.
     """
 
     place: Name
@@ -228,7 +228,7 @@ def list_names(tab: TabSession, _request: NamesRequest) -> JsonObject:
 
 
 class SearchRequest(ChatRequest):
-    """Find messages in some conversations; by default in all."""
+    """Search the given conversations, or all of them by default."""
 
     text: Name
     places: list[str] = []
@@ -247,7 +247,7 @@ def search(tab: TabSession, request: SearchRequest) -> JsonObject:
 
 
 class ReadingsRequest(ChatRequest):
-    """List the users whom a command may mean, if it has a name with spaces and without quotes.
+    """List the users a command could refer to when it contains an unquoted name with spaces.
 
     `/message ana maria hi` has two *readings* if both `ana` and `ana maria` exist.
     """
@@ -268,7 +268,7 @@ def list_readings(tab: TabSession, request: ReadingsRequest) -> JsonObject:
 
 
 class ModerationRequest(ChatRequest):
-    """A decision of the teacher (see `wire.services.Moderate`), about the user `whom` or with a number."""
+    """A moderation action (see `wire.services.Moderate`), which takes the user `whom` or a number."""
 
     action: str
     whom: str = ""

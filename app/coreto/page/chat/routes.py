@@ -1,9 +1,9 @@
-"""The routes of the browser's chat, and the updates that it sends to each tab.
+"""The web chat's routes, and the updates that it sends to each tab.
 
-A browser posts JSON to a route, and a function of `requests` answers it. It runs in one of its tab's two threads, for
-writes and for reads, so that a read never waits for a write. Updates go the other way, as lines of the tab's stream:
-new messages, the state that all tabs share ("lobby"), and small notices such as `{"hidden": true}`, which tell a tab
-that what it shows is out of date.
+A browser posts JSON to a route, and a function in `requests` answers it. It runs in one of its tab's two threads, one
+for writes and one for reads, so that a read never waits for a write. Updates go the other way, as lines of the tab's
+stream: new messages, the state that all tabs share ("lobby"), and small notices such as `{"hidden": true}`, which tell
+a tab that what it shows is out of date.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class MessagePathRequest(ChatRequest):
 
 
 class ChatRoutes(ServerPart):
-    """Answers `/chat/…`. An answer is data, or `error` with the protocol's `code` and `rule`."""
+    """Handles `/chat/…`. Each response is either data, or `error` with the protocol's `code` and `rule`."""
 
     def __init__(
         self, connect: Callable[[str], NetworkChat], journal: JournalClient, check: Check | None = None

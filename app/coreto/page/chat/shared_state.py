@@ -1,6 +1,6 @@
-"""Reads what is the same for all tabs, once for all of them: health, the class's rules, channels, and who is here.
+"""Polls the state that all browser tabs share, once for all of them: health, class rules, channels and who is present.
 
-The lenses get `texts` because the journal has no message texts.
+The web interface needs `texts` because the journal does not contain message text.
 """
 
 from __future__ import annotations

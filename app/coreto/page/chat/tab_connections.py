@@ -1,7 +1,7 @@
 """The connections of each browser tab to the cluster.
 
 A browser cannot speak ZeroMQ, so the web server keeps a chat client for each tab. Requests run in one of the tab's two
-threads. What arrives waits until the tab's stream takes it, and that also shows that the tab is still there.
+threads. Incoming messages are queued until the tab's stream collects them, which also shows that the tab is still open.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def message_data(message: Publication | Received, reader: str) -> dict[str, Any]
 
 
 class TabSession:
-    """One browser tab. The queue `write` uses `chat`, and the queue `read` uses `chat.background`."""
+    """One browser tab. The `write` queue uses `chat`, and the `read` queue uses `chat.background`."""
 
     def __init__(self, chat: NetworkChat) -> None:
         self.chat = chat
@@ -143,7 +143,7 @@ class TabSession:
 
 
 class TabSessions:
-    """The sessions of all tabs; may be used from any thread."""
+    """The sessions of all tabs; thread-safe."""
 
     def __init__(self, connect: Callable[[str], NetworkChat]) -> None:
         """`connect` creates a client for the browser on a computer (see `RouteCall.machine`)."""

@@ -1,7 +1,7 @@
-"""Shows a journal on the page: from a web server, or as a single HTML file.
+"""Shows a journal in the web interface: from a web server, or as a single HTML file.
 
-The page plays the journal as frames, and offers its notable moments as chapters. An exported file has, as one JSON
-array, the lines that a server would send.
+The web interface plays the journal as frames, and offers its notable moments as chapters. An exported file embeds the
+lines that a server would send as one JSON array.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
-"""Checks the cluster for the page, as a prompt on the same machine does, and gives the results to the feed.
+"""Checks the cluster for the web interface, as a prompt on the same machine does, and gives the results to the feed.
 
-An event that arrives during a check may make its result old:
+An event that arrives during a check may make its result stale:
 
 1. The check asks s3, which answers that it is the coordinator.
-2. s3 is killed, and the page shows that event.
+2. s3 is killed, and the web interface shows that event.
 3. The check ends, and its result would show s3 alive again.
 
-So such a check is abandoned, and another begins. Events that never pause would leave the page without any result, which
-`ABANDON_SECONDS_MAX` prevents.
+So such a check is abandoned, and another begins. A constant stream of events would leave the web interface without any
+result, which `ABANDON_SECONDS_MAX` prevents.
 """
 
 from __future__ import annotations

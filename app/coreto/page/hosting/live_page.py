@@ -1,14 +1,14 @@
-"""The page of a running cluster, which `coreto up` opens.
+"""The web interface for a running cluster, which `coreto up` opens.
 
-Python runs only one thread of a process at a time, so many browsers would slow down the servers. So a separate process
-serves the page (see `page.hosting.server_process`). It starts when the first browser connects: until then, this process
-only holds the port.
+Python runs only one thread of a process at a time, so many browsers would slow down the servers. A separate process
+therefore serves the web interface (see `page.hosting.server_process`). It starts when the first browser connects: until
+then, this process only holds the port.
 
 The two processes talk through pipes:
 
-1. The page's process sends its process id, which Windows needs to share a socket with it.
+1. The web server process sends its process id, which Windows needs to share a socket with it.
 2. This process sends a `Setup`, with the listening sockets. It keeps them open too, so the port survives a crash.
-3. For each frame, the page's process sends a `Fetch`, and gets the new events.
+3. For each frame, the web server process sends a `Fetch`, and gets the new events.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ WAKE_BYTES_MAX = 4096
 
 
 class LivePage:
-    """Collects events from the moment it is created, and offers the page from `open` to `close`."""
+    """Collects events from the moment it is created, and serves the web interface from `open` to `close`."""
 
     def __init__(self, host_names: Sequence[str] = ()) -> None:
         """`host_names`: other host names under which browsers may reach the page."""

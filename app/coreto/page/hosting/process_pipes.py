@@ -1,8 +1,8 @@
-"""The pipes between the process of a cluster and the process that serves its page.
+"""The pipes between the cluster process and the web server process.
 
-Before each frame, the page's process writes a `Fetch` and reads the new events, as lines of JSON. While nobody has
-opened the page, the cluster does no work for it. An open page costs the cluster one reply per frame, for any number of
-browsers.
+Before each frame, the web server process writes a `Fetch` and reads the new events, as lines of JSON. Until someone
+opens the web interface, the cluster does no work for it. Once open, it costs the cluster one reply per frame, for any
+number of browsers.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ MESSAGES_MAX = 5_000
 
 
 class Setup(msgspec.Struct, frozen=True):
-    """The data that the page's process needs when it starts."""
+    """The data that the web server process needs when it starts."""
 
     socket_handles: Sequence[bytes]
     """The sockets for browsers (see `open_shared_socket`)."""

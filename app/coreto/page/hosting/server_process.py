@@ -1,4 +1,4 @@
-"""The process that serves the page of a running cluster. `page.hosting.live_page` starts it.
+"""The process that serves the web interface for a running cluster. `page.hosting.live_page` starts it.
 
 For the chat, it is an ordinary client of the cluster, with one *inbox* (a subscriber) that the students' tabs share.
 """

@@ -1,12 +1,12 @@
-"""The lesson that the teacher presents on the page, and the votes of the class.
+"""The lesson that the teacher presents in the web interface, and the votes of the class.
 
 A lesson is a sequence of *cards*. A card may ask the class for a prediction, and may have an *action*: lines that write
-messages, or break or mend the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and
+messages, or break or repair the cluster. The teacher's browser runs the lesson (`files/model/lesson-player.js`), and
 posts each `CardState`. This module keeps these states, and puts the servers' names into the cards. It sends the current
 card to the screens, and its question to the phones.
 
-Votes stay in this process and never go through the log, because a lesson may have no majority. For the same reason a
-voter needs no login: a phone votes under a random name of its own.
+Votes stay in this process and never go through the log, because the cluster may lose its majority during a lesson. For
+the same reason a voter needs no login: a phone votes under a random name of its own.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ Index = Annotated[int, msgspec.Meta(ge=0)]
 
 
 class MessageOutcome(msgspec.Struct, frozen=True):
-    """What became of a message that a card sent. `code` is that of its error, or empty if it was stored."""
+    """The outcome of a message that a card sent. `code` is its error code, or empty if it was stored."""
 
     text: str
     code: str = ""
@@ -53,7 +53,7 @@ class MessageOutcome(msgspec.Struct, frozen=True):
 
 
 class Surprise(msgspec.Struct, frozen=True):
-    """Something that the cluster did against a card's claim; the page has a sentence for each `kind`."""
+    """Cluster behaviour that contradicts a card; the web interface has a sentence for each `kind`."""
 
     kind: str
     names: tuple[str, ...] = ()
@@ -61,7 +61,7 @@ class Surprise(msgspec.Struct, frozen=True):
 
 
 class Condition(msgspec.Struct, frozen=True):
-    """What is broken on purpose after a card; `model/condition.js` explains the fields."""
+    """The injected faults in effect after a card; `model/condition.js` explains the fields."""
 
     down: tuple[str, ...] = ()
     faults: dict[str, str] = {}
@@ -99,7 +99,7 @@ class CardState(msgspec.Struct, frozen=True):
 
 
 class FitRequest(msgspec.Struct):
-    """A request to check a lesson against the cluster, as the page sees it."""
+    """A request to check a lesson against the cluster, as the web interface sees it."""
 
     lesson: str
     programs: list[str]
@@ -117,7 +117,7 @@ class Vote(msgspec.Struct):
 
 
 class Upload(msgspec.Struct):
-    """A request to keep a teacher's file."""
+    """A request to save a teacher's file."""
 
     name: str
     content: bytes

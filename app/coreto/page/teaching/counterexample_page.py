@@ -1,4 +1,4 @@
-"""Shows the failure of an exercise in the browser. The page is one HTML file: it holds steps, and runs no Python."""
+"""Shows an exercise failure in the browser, as a single HTML file that embeds the steps and runs no Python."""
 
 from __future__ import annotations
 

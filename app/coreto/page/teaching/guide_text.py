@@ -1,4 +1,4 @@
-"""Provides the chapters of the guide as plain text, for the page."""
+"""Provides the chapters of the guide as plain text, for the web interface."""
 
 from __future__ import annotations
 

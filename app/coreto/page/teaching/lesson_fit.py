@@ -1,6 +1,6 @@
-"""Fits a lesson to the cluster at hand: puts names into its cards, and finds lines that the cluster would refuse.
+"""Adapts a lesson to the current cluster: puts names into its cards, and finds lines that the cluster would refuse.
 
-A *role* is here a placeholder such as `{coordinator}` (see `teaching.lesson_roles`). Lessons of format 1 have none.
+Here a *role* is a placeholder such as `{coordinator}` (see `teaching.lesson_roles`). Format 1 lessons have none.
 """
 
 from __future__ import annotations

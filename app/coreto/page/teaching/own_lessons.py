@@ -1,4 +1,4 @@
-"""The lessons that a teacher wrote: files in the folder `lessons` of the cluster's data folder."""
+"""The lessons that a teacher wrote: files in the `lessons` folder of the cluster's data folder."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ WINDOWS_ANSI = "cp1252"
 
 
 class LessonError(Exception):
-    """Raised if a file is no lesson. The text names the file, the line and the mistake."""
+    """Raised if a file is not a valid lesson. The message gives the file, the line and the error."""
 
 
 class OwnLessons(NamedTuple):

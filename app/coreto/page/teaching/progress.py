@@ -1,4 +1,4 @@
-"""How far somebody who learns alone has come: the file `lessons/progress.json` in the data folder."""
+"""Self-study progress, stored in `lessons/progress.json` in the data folder."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ class Progress(_Versioned, frozen=True):
 
 
 class SolvedPuzzle(msgspec.Struct, frozen=True):
-    """A request to remember a puzzle as solved."""
+    """A request to mark a puzzle as solved."""
 
     puzzle: Annotated[str, msgspec.Meta(pattern=r"^[a-z0-9-]{1,64}\Z")]
 
 
 class ProgressFile:
-    """Stores the progress. A lesson works without it, so a file that cannot be read or written is no error."""
+    """Stores the progress. A lesson works without it, so a file that cannot be read or written is not an error."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE_NAME

@@ -1,4 +1,4 @@
-"""Protocol scripts for the page, played in a separate process.
+"""Protocol scripts for the web interface, played in a separate process.
 
 A *protocol script* drives simulated servers one command at a time. In this module, *lesson* means a script with a title
 and texts, and not the cards of `page.teaching.classroom`.
@@ -56,7 +56,7 @@ class ScriptRequest(msgspec.Struct, frozen=True):
 
 
 class ProtocolScripts:
-    """Runs the lessons in a child process; may be used from any thread."""
+    """Runs the lessons in a child process; thread-safe."""
 
     def __init__(self) -> None:
         self._child: ChildProcess | None = None

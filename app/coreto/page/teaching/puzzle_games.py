@@ -1,7 +1,7 @@
-"""Answers the page's requests about puzzles, in the process that plays protocol scripts.
+"""Answers the web interface's requests about puzzles, in the process that plays protocol scripts.
 
-Each request has all moves of its game, so tabs share nothing. The latest games are kept, only so that the next move
-need not play the earlier ones again.
+Each request carries all the moves of its game, so tabs share no state. Recent games are cached only to avoid replaying
+earlier moves.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def list_puzzles(lang: str) -> list[dict[str, Any]]:
 
 
 class PuzzleGames:
-    """The games that were played last."""
+    """A cache of recently played games."""
 
     def __init__(self) -> None:
         self._games: dict[tuple[object, ...], PuzzleGame] = {}

@@ -1,4 +1,4 @@
-"""Runs scenarios and the tour for the page, each in a child process with its own cluster."""
+"""Runs scenarios and the tour for the web interface, each in a child process with its own cluster."""
 
 from __future__ import annotations
 

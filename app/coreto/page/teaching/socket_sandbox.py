@@ -1,4 +1,4 @@
-"""Runs the experiments of the lens Sockets. Each request has all the moves, so nothing is kept between two."""
+"""Runs the experiments in the Sockets tab. Each request carries all the moves, so no state is kept between requests."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class ExperimentRequest(msgspec.Struct, frozen=True):
 
 
 class SocketSandbox(ServerPart):
-    """Runs one experiment at a time for the teacher, and one for those who watch, so that they cannot delay a card."""
+    """Runs one experiment at a time for the teacher, and one for viewers, so that viewers cannot delay a card."""
 
     def __init__(self) -> None:
         self._locks = {"teach": asyncio.Lock(), "watch": asyncio.Lock()}

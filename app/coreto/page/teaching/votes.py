@@ -1,9 +1,9 @@
 """The votes of a class on one card, and the votes of a whole lesson as a table.
 
-A voter is a random name that a browser chooses, so one computer can invent many. Its address is all that it cannot
-choose, but a whole class may share one. So an address has a limit. When a card is full, the address with the most
-votes gives one up to an address with fewer. The teacher sees the largest number of votes from one address, and can
-count one vote for each.
+A voter is a random name chosen by the browser, so one computer can invent many. It cannot choose its address, but a
+whole class may share one, so votes are capped per address. When a card is full, the address with the most votes gives
+up a slot to one with fewer. The teacher sees the highest number of votes from a single address, and can choose to count
+one vote per address.
 """
 
 from __future__ import annotations

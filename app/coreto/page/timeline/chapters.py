@@ -1,4 +1,4 @@
-"""Divides a finished journal into chapters, and chooses the one at which its page opens.
+"""Divides a finished journal into chapters, and chooses the one to open first.
 
 A *chapter* is a moment to jump to: a fault, a restart, a new coordinator, or a broken rule. The findings in a tapped
 system are chapters too.
@@ -32,7 +32,7 @@ FINDING_TABS = {"two_coordinators": "election", "clock_fell": "lamport", "clock_
 
 
 class Chapter(msgspec.Struct, frozen=True):
-    """A moment that is worth a look, and the tab of the page that shows it best."""
+    """A notable moment, and the tab that shows it best."""
 
     time: float
     words: dict[str, str]
@@ -41,7 +41,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class Recording(msgspec.Struct, frozen=True):
-    """What the page says about a journal."""
+    """The description of a journal shown in the web interface."""
 
     title: str
     chapters: list[Chapter]

@@ -1,4 +1,4 @@
-"""State events as browsers get them: with a sentence in each language."""
+"""State events as sent to browsers, with a sentence in each language."""
 
 from __future__ import annotations
 

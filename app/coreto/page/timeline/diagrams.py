@@ -1,6 +1,6 @@
-"""Draws the diagrams and plots of the page.
+"""Draws the diagrams and plots for the web interface.
 
-The page asks for one of two kinds of drawing: "lanes" (a space-time diagram) or "plots" (curves over time).
+The web interface asks for one of two kinds of drawing: "lanes" (a sequence diagram) or "plots" (curves over time).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Follows the elections of a journal, and explains each one as `/why coordinator` does.
+"""Tracks the elections in a journal, and explains each one as `/why coordinator` does.
 
-The web page shows each explanation as a *story*: the events from the cause to the winner.
+The web interface shows each explanation as a *story*: the events from the cause to the winner.
 """
 
 from __future__ import annotations

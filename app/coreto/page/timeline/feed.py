@@ -1,8 +1,8 @@
 """Creates frames from events, and sends them to every browser at its own speed.
 
-Events wait in a queue, and the web server regularly creates a frame from them (`collect`). While no browser
-reads the frames, the queue keeps no messages. A frame that changes no state is a *summary*: it has neither a state
-event nor a check with a new result. A slow browser gets the newest frames, and of the older ones all but the summaries.
+Events wait in a queue, and the web server regularly creates a frame from them (`collect`). While no browser reads the
+frames, the queue keeps no messages. A frame that changes no state is a *summary*: it has neither a state event nor a
+check with a new result. A slow browser gets the newest frames, plus the older ones that are not summaries.
 
 A new browser needs the state before its first frame, but the events that caused it have been dropped. So for each role
 and each fault, the latest dropped state event of each kind is kept (`standing`), and sent first.

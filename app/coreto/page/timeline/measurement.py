@@ -1,5 +1,5 @@
-"""The measured state of the cluster, in the terms of the page. Frames carry it to the browsers, where it replaces all
-that earlier events have implied (`files/model/measured.js`)."""
+"""The measured state of the cluster, in the web interface's format. Frames carry it to the browsers, where it overrides
+anything inferred from earlier events (`files/model/measured.js`)."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ class MeasuredRole(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Measurement(msgspec.Struct, frozen=True):
-    """The result of one check. `core.health.state` defines the fields that it has too."""
+    """The result of one check. `core.health.state` documents the fields that the two have in common."""
 
     time: float
     """When the check began, in Unix seconds."""

@@ -1,7 +1,7 @@
 """Keeps messages of a running cluster on disk, so that earlier events can still be drawn.
 
-The page adds the message events of each frame, and reads a period back when the user asks for a diagram. They are
-stored as JSON Lines, with an index of blocks in memory.
+The web interface adds the message events of each frame, and reads a period back when the user asks for a diagram. They
+are stored as JSON Lines, with an index of blocks in memory.
 """
 
 from __future__ import annotations

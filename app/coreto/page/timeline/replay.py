@@ -1,9 +1,9 @@
 """Creates the frames of a finished journal, and keeps them compressed.
 
-A browser holds about an hour of frames (`FRAMES_MAX` in `model/history.js`). So of a longer journal only the last hour
-has its messages, and the time before it has its state events.
+A browser holds about an hour of frames (`FRAMES_MAX` in `model/history.js`). For a longer journal, messages are kept
+only for the last hour; earlier frames have just the state events.
 
-Only a journal that is too large for the memory (`StoredEvents`) is ever shortened.
+Only a journal that is too large to fit in memory (`StoredEvents`) is ever shortened.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def first_message_time(events: Sequence[Event]) -> float:
 
 
 class Replay:
-    """The frames of a journal that was `retimed`, and what the page says about it."""
+    """The frames of a journal that was `retimed`, and its description."""
 
     def __init__(self, events: Sequence[Event], title: str) -> None:
         self._blocks: list[bytes] = []

@@ -1,6 +1,6 @@
 """Passes the servers' logs and timers on to the frames.
 
-A *snapshot* is here a server's report of its log or of a timer, not a copy of its data.
+Here a *snapshot* is a server's report of its log or of a timer, not a copy of its data.
 
 A browser may miss frames, so the latest snapshots of a running cluster are repeated. An older journal has no snapshots:
 its logs are rebuilt from the entries that each server applied.

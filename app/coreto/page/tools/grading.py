@@ -1,7 +1,7 @@
-"""Serves the page on which a teacher decides what the check of a class has left open.
+"""Serves the grading page, where a teacher decides the results that a class check left open.
 
-It listens on loopback only, behind the same request filter as a cluster's page. Only the empty page and its script
-and style sheet are served without the key.
+It listens on loopback only, behind the same request filter as a cluster's web interface. Only the empty page and its
+script and style sheet are served without the key.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ IDLE_SECONDS = 15.0
 
 
 class DecisionRequest(msgspec.Struct):
-    """A request to give or withhold the points of some rules of a group, or to take that decision back."""
+    """A request to award or withhold a group's points for some rules, or to undo that decision."""
 
     group: str
     result: DecisionResult
@@ -41,7 +41,7 @@ class DecisionRequest(msgspec.Struct):
 
 
 class CorrectionRequest(msgspec.Struct):
-    """A request to correct what a row of a group's reading means. Without a meaning, it takes the correction back."""
+    """A request to correct what a row of a group's reading means. Without a meaning, it undoes the correction."""
 
     group: str
     row: str
@@ -49,7 +49,7 @@ class CorrectionRequest(msgspec.Struct):
 
 
 class GradingRoutes(ServerPart):
-    """The routes. They work in the event loop, so one decision is saved before the next is read."""
+    """The grading routes. They run in the event loop, so each decision is saved before the next is read."""
 
     def __init__(self, gradebook: Gradebook) -> None:
         self._gradebook = gradebook

@@ -1,9 +1,10 @@
-"""The HTML of the teacher's page of decisions: the reports of a class, with a form on each verdict.
+"""The HTML of the grading page: a class's reports, with a form on each verdict.
 
-The *head* is the bar at the top of the page. A verdict has `checked`, the check's own result, only after the teacher
+The *head* is the bar at the top of the page. A verdict has `checked`, the checker's own result, only after the teacher
 has decided it. A row of the reading has the `basis` "group" or "teacher" if one of them has corrected it.
 
-An element with `data-part` is replaced when a decision changes it. The others stay, with what is being typed in them.
+An element with `data-part` is replaced when a decision changes it. Other elements are left alone, which preserves any
+text being typed.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The page of a project that runs under the tap. The project runs elsewhere, so this process can serve it.
+"""The web interface for a project running under the tap. The project runs elsewhere, so this process can serve it.
 
-*Fault keys* are the page's buttons that inject faults; each sends a command such as `/kill`.
+*Fault keys* are the web interface's buttons that inject faults; each sends a command such as `/kill`.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from coreto.texts import ExplainedError, _, speaking
 
 
 class ProjectPage(TappedDetails):
-    """Serves the page on loopback from its creation to `stop`, and executes its fault keys.
+    """Serves the web interface on loopback from construction until `stop`, and executes its fault keys.
 
-    It is also a part of its own server: it adds the tapped details to the streams, and the route for the export.
+    It is also one of its own server's parts: it adds the tapped details to the streams, and the route for the export.
     """
 
     def __init__(self, project: TappedProject, export: Callable[[], str], report_error: Callable[[str], None]) -> None:
@@ -64,7 +64,7 @@ class ProjectPage(TappedDetails):
 
 
 class _FaultKeys:
-    """Takes the place of the prompts that the tabs of a cluster's page have."""
+    """Stands in for the per-tab prompts of a cluster's web interface."""
 
     def __init__(self, project: TappedProject) -> None:
         self._project = project

@@ -1,4 +1,4 @@
-"""What the page shows of a tapped system beyond the frames: every decoded message and every line of the logs.
+"""Provides the details of a tapped system that frames omit: every decoded message and every log line.
 
 They travel as lines `{"tapped": {"messages": …, "lines": …}}` of the stream, so a running project, a journal and an
 exported file all look the same to the browser (`files/tap/store.js`).

@@ -1,8 +1,7 @@
-"""The access levels of the page (`AccessLevel`), each with its own key.
+"""The access levels of the web interface (`AccessLevel`), each with its own key.
 
-New keys are created each time the page is started. The address of the page contains one key, after the #. Browsers do
-not send this part of an address, so the page sends the key in a header. Only the key for chatting should be shown on a
-projector.
+New keys are created each time the web interface is started. The URL contains one key, after the #. Browsers do not send
+this part of a URL, so the web interface sends the key in a header. Only the chat key should be shown on a projector.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ def _new_code() -> str:
 
 
 class Keys(msgspec.Struct, frozen=True):
-    """The page's keys, one for each access level."""
+    """The web interface's keys, one for each access level."""
 
     chat: str = msgspec.field(default_factory=_new_key)
     watch: str = msgspec.field(default_factory=_new_key)

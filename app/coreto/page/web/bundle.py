@@ -1,8 +1,7 @@
-"""Joins the modules of a page into one script, and its style sheets into one.
+"""Bundles a page's modules into one script, and its style sheets into one style sheet.
 
-A browser needs most of a second to load a hundred small modules, also from its own computer, and a phone in a
-classroom's network needs much longer. Joining them takes milliseconds, so it is done for each request, and there is no
-build step.
+A browser needs most of a second to load a hundred small modules, even from localhost, and a phone on a classroom
+network needs much longer. Bundling them takes milliseconds, so it is done for each request, and there is no build step.
 
 Each module becomes a function that returns its exports:
 

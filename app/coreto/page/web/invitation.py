@@ -1,6 +1,7 @@
-"""How phones reach the page: the address in the QR code, and a short one to type.
+"""How phones reach the web interface: the address in the QR code, and a short one to type.
 
-The page listens only on loopback until the teacher invites phones (`/share`), or the whole cluster is open (`/open`).
+The web interface listens only on loopback until the teacher invites phones (`/share`), or the whole cluster is open
+(`/open`).
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ class OpenRequest(msgspec.Struct):
 
 
 class Invitation(ServerPart):
-    """Opens the page to other computers, and exchanges the short code for the key for chatting."""
+    """Opens the web interface to other computers, and exchanges the short code for the chat key."""
 
     def __init__(self, keys: Keys, share: Callable[[str], object] | None) -> None:
         """`share` starts to listen on a local address, or raises `OSError`. It is None for a recorded journal."""

@@ -1,4 +1,4 @@
-"""A prompt in each browser tab, behind the route `/run`: for faults, questions about the cluster, and scripts.
+"""A prompt in each browser tab, behind the `/run` route: for faults, questions about the cluster, and scripts.
 
 A line from a browser is executed like a line at the prompt, in the language of the browser.
 
@@ -64,7 +64,7 @@ class TabPromptError(Exception):
 
 
 class TabPrompts:
-    """The prompts of all browser tabs; may be used from any thread."""
+    """The prompts of all browser tabs; thread-safe."""
 
     def __init__(self, connect: Callable[[str], ChatConnection], control: ControlClient) -> None:
         """`connect` creates a chat client for a browser. Its argument is the address of the browser's computer, or an

@@ -1,10 +1,10 @@
-"""Decides which requests reach the routes of the page.
+"""Decides which requests reach the web server's routes.
 
 - `Host` must be one of our own addresses, so that another site whose name points to this computer gets no answer.
-- A request that changes something must be a POST with JSON from our own page (`Origin`). A page on another port of
-  this computer is not our page.
-- Everything except the files of the page and the chapters of the guide needs a key (see `page.web.access_keys`), in a
-  header that other sites cannot send.
+- A request that changes something must be a POST with JSON from our own page (`Origin`). A page on another port of this
+  computer is not our page.
+- Everything except static files and guide chapters needs a key (see `page.web.access_keys`), in a header that other
+  sites cannot send.
 - Chat messages and names are JSON data. The page shows them as text, and its policy allows only its own scripts.
 """
 

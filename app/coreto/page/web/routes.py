@@ -1,4 +1,4 @@
-"""What a part of the page's server is made of: routes, and updates for the streams. Parts know nothing about HTTP."""
+"""The building blocks of a web server part: routes and stream updates. Parts know nothing about HTTP."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class StatusError(Exception):
 
 
 class Content(NamedTuple):
-    """An answer that is not JSON."""
+    """A non-JSON response."""
 
     body: bytes
     media_type: str = "text/plain"
@@ -70,7 +70,7 @@ Answer = Content | dict[str, Any]
 
 
 class Route(NamedTuple):
-    """One address of the server. A handler runs in the event loop, and leaves slow work to a thread."""
+    """One endpoint. A handler runs in the event loop, and leaves slow work to a thread."""
 
     method: Literal["GET", "POST"]
     path: str

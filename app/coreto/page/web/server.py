@@ -1,9 +1,9 @@
-"""The web server of the page, in a separate thread.
+"""The web server, which runs in a separate thread.
 
 Each tab keeps one request to `/live` open, which is its stream of updates.
 
-While a scenario plays, the page shows that scenario's own cluster, with another feed. aiohttp is imported inside the
-methods, because it is slow to load.
+While a scenario plays, the web interface shows that scenario's own cluster, with a separate feed. aiohttp is imported
+inside the methods, because it is slow to load.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ FAILURES_MAX = 5
 
 
 class RunRequest(msgspec.Struct):
-    """A request to execute a line of the prompt."""
+    """A request to execute a REPL line."""
 
     line: str
     lang: Language
@@ -84,7 +84,7 @@ class Prompts(Protocol):
 
 
 class PageServer:
-    """Serves the page of one cluster, or of one recorded journal. For a journal, `prompts` is None."""
+    """Serves the web interface for one cluster, or of one recorded journal. For a journal, `prompts` is None."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""The files of the page: finds them by name, and knows which of them a page loads."""
+"""Looks up static files by name, and determines which of them a page loads."""
 
 from __future__ import annotations
 

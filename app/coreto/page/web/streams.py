@@ -18,7 +18,7 @@ ALIVE = b'{"alive":true}\n'
 class Stream:
     """The connection to one browser tab.
 
-    The server regularly calls `push` for all tabs. A task for each tab would take several times as much processor time.
+    The server regularly calls `push` for all tabs. A task for each tab would take several times as much CPU time.
     """
 
     def __init__(self, transport: asyncio.Transport, updates: Iterator[bytes], *, is_chunked: bool) -> None:

@@ -1,6 +1,6 @@
-"""The routes for what the page shows: its files, diagrams, the guide, protocol scripts and scenarios.
+"""The routes for what the web interface shows: its files, diagrams, the guide, protocol scripts and scenarios.
 
-A scenario runs on a cluster of its own, with another `Feed`.
+A scenario runs on its own cluster, with a separate `Feed`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class PlayRequest(msgspec.Struct):
 
 
 class ViewRoutes(ServerPart):
-    """Knows whether the page shows the user's cluster or a scenario."""
+    """Tracks whether the web interface shows the user's cluster or a scenario."""
 
     def __init__(self, feed: Feed, folder: Path | None, *, is_live: bool) -> None:
         """`folder` is where the messages of scenarios are kept. `is_live` is false for a recorded journal."""

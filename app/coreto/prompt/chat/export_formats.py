@@ -1,4 +1,4 @@
-"""The formats in which `/export` writes a conversation. The extension of the file chooses one."""
+"""The output formats of `/export`, selected by file extension."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads past the messages of ignored users, so that they do not use up the limit of a history or a search."""
+"""Skips messages from ignored users, so that they don't count towards a history or search limit."""
 
 from __future__ import annotations
 

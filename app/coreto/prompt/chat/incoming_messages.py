@@ -1,6 +1,6 @@
-"""Processes what a prompt's subscriptions deliver: messages, and changes of channels.
+"""Processes what a prompt's subscriptions deliver: messages, and channel changes.
 
-An *arrival* is a message, or the news that a channel was renamed, removed or given a topic.
+An *arrival* is a message, or a notification that a channel was renamed, removed or given a topic.
 
 While the user is *entering* a conversation, its arrivals wait in `_held_back`, so that they appear after its history. A
 message is *confirmed* if the servers are known to have stored it.
@@ -54,7 +54,7 @@ class ReceivingSession(Protocol):
 
 
 class Topic(NamedTuple):
-    """The line that describes a channel."""
+    """A channel's one-line description."""
 
     channel: str
     text: str

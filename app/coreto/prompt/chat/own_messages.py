@@ -28,7 +28,7 @@ MessageKey = tuple[str, int]
 
 
 class Origin(Enum):
-    """What a prompt knows about an arriving message of its own user."""
+    """What a prompt knows about an arriving message from its own user."""
 
     THIS_PROMPT = auto()
     ALREADY_SHOWN = auto()

@@ -1,4 +1,4 @@
-"""Shows that a count or a list is not complete."""
+"""Marks a count or list as incomplete."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Stores who last used the prompt, the users that each user ignores, and the codes of protected names.
 
 Each user has one file, and all prompts on this computer use it. While a user is logged in at a prompt, that prompt
-locks the user's file. A second prompt thus sees that the user is busy, and does not log in as that user by itself.
+locks the user's file. A second prompt thus sees that the user is busy, and does not log in as that user automatically.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Advice for a voter on another machine that does not run."""
+"""Advice for when a voter on another machine is down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The question before `/restart SERVER --blank-disk` wipes a disk that the cluster may need."""
+"""Asks for confirmation before `/restart SERVER --blank-disk` wipes a disk that the cluster may need."""
 
 from __future__ import annotations
 

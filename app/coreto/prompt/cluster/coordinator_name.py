@@ -1,4 +1,4 @@
-"""Finds the server for which the word `coordinator` stands in a command."""
+"""Resolves the word `coordinator` in a command to a server."""
 
 from __future__ import annotations
 

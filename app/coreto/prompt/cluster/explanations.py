@@ -1,7 +1,7 @@
-"""Answers `/why coordinator` and `/why down ROLE`, with a title and the events that led to the present state.
+"""Answers `/why coordinator` and `/why down ROLE`, with a title and the events that led to the current state.
 
-The first sentence of the title states the present, and comes from a new check of the cluster. The journal cannot give
-it: a machine that loses power records no event. The past comes from the journal (`views.why`).
+The first sentence of the title describes the current state, based on a fresh health check. The journal cannot provide
+that: a machine that loses power records no event. The history comes from the journal (`views.why`).
 """
 
 from __future__ import annotations

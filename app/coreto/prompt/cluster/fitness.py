@@ -1,4 +1,4 @@
-"""Says which voters are unfit, why writes are slow, and why the highest rank does not coordinate."""
+"""Explains which voters are unfit, why writes are slow, and why the highest-ranked server is not the coordinator."""
 
 from __future__ import annotations
 

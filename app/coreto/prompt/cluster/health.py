@@ -1,10 +1,10 @@
-"""Describes whether the cluster works, for /status, `coreto status` and the page.
+"""Describes whether the cluster works, for /status, `coreto status` and the web interface.
 
-The same `ClusterView` is put into words in two ways:
+The same `ClusterView` is described in two ways:
 
 - The *verdict* is for people, who also see each server's state in a table or a picture, so it does not repeat that. It
-  has a *line* (whether the chat works), a *margin* (how many more failures it survives), and then *details*: each cause
-  with its advice. `summary` writes the first two.
+  has a *line* (whether the chat works), a *margin* (how many more failures it can survive), and then *details*: each
+  cause with its advice. `summary` writes the first two.
 - The *problems* are for scripts. This list names everything that is wrong, and is empty if nothing is.
 
 `Health` holds both, and the rows of the table.
@@ -47,7 +47,7 @@ class ServerHealth(msgspec.Struct, frozen=True):
 
 
 class Verdict(msgspec.Struct, frozen=True):
-    """Whether the chat works, in whole sentences. It stands beside a table or a picture with each server's state."""
+    """Whether the chat works, in whole sentences. It is shown next to a table or a picture with each server's state."""
 
     line: str
     margin: str
@@ -57,7 +57,7 @@ class Verdict(msgspec.Struct, frozen=True):
 
 
 class Health(msgspec.Struct, frozen=True):
-    """The result of a check of the cluster."""
+    """The result of a health check."""
 
     coordinator: str
     epoch: int | None

@@ -1,7 +1,7 @@
-"""The answers of /invite: how phones, terminals, screens, servers and another first machine join a cluster.
+"""The output of /invite: how phones, terminals, screens, servers and another first machine join a cluster.
 
-By default, only its own machine reaches a cluster. An invitation for a terminal or a server opens the cluster's ports
-to the network (`control.open`). One for phones or a screen shares only the web interface (`ShowPage`).
+By default, a cluster is only reachable from its own machine. An invitation for a terminal or a server opens the
+cluster's ports to the network (`control.open`). One for phones or a screen shares only the web interface (`ShowPage`).
 """
 
 from __future__ import annotations

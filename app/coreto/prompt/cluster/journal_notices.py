@@ -1,4 +1,4 @@
-"""Makes the list of /log from the cluster's journal, for `coreto exec`.
+"""Builds the /log output from the cluster's journal, for `coreto exec`.
 
 A prompt lists the notices that it has collected while it was open (`notices`). `coreto exec` runs one command, so it
 has collected none.

@@ -2,8 +2,9 @@
 
 The prompt *checks* the cluster every few seconds, and each check gives a `ClusterView`.
 
-A view's `problem` is its worst one, as a sentence. Until the servers work again, other changes are not reported.
-Then the new view is compared with the last one before it, so an election gives one notice, not one for each step.
+A view's `problem` is its most serious problem, as a sentence. Until the servers work again, other changes are not
+reported. Then the new view is compared with the last one before the problem, so an election produces one notice, not
+one for each step.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Plays a built-in scenario (`coreto.teaching.scenarios`) at the prompt, step by step, on the user's own cluster.
 
-Each /learn shows the next *part*: the introduction, each step with its commands, the questions, and the answers. A last
-/learn writes a web page about the run. In this file, a *lesson* is such a scenario, and not a lesson of the web
+Each /learn shows the next *part*: the introduction, each step with its commands, the questions, and the answers. The
+final /learn writes a web page about the run. In this file, a *lesson* is such a scenario, and not a lesson of the web
 interface.
 """
 

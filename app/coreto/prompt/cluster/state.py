@@ -1,4 +1,4 @@
-"""Puts the measured state of the cluster (`core.health`) into words. It decides nothing about the cluster.
+"""Describes the measured cluster state (`core.health`) in words, without drawing any conclusions of its own.
 
 `view_of` returns a `ClusterView`: the state together with its sentences. `core.health.state` explains the values of
 `service` and `writes`. The supervisor's report (`FaultsInForce`) only selects the advice: for example, a prompt without

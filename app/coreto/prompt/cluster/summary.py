@@ -1,4 +1,4 @@
-"""Says in one line whether the chat works, and by what margin. `/status` and the page begin with this.
+"""Summarises in one line whether the chat works, and by what margin. `/status` and the web interface begin with this.
 
 The *line* is a sentence such as "The chat works: 2 of 3 servers are a majority." The *margin* follows it: "One more
 failure stops it." `core.health.state` explains the fields from which both are chosen.

@@ -5,10 +5,10 @@ each server's reply to `status` (its *report*); and the prompt's `ClusterView`.
 
 Some names here were released, and so cannot change:
 
-- `servers_table` makes the table of /servers: the state, role and address of each server.
-- `server_table` makes the table of /top, which also has several servers: their logs, commit rates and clocks.
+- `servers_table` builds the /servers table: the state, role and address of each server.
+- `server_table` builds the /top table, which also lists several servers: their logs, commit rates and clocks.
 - The key `part` is a server's role in the cluster (`ROLE_LABELS`); people see the heading "role". The role `foreign` is
-  a listed server that is no member, such as one that students wrote.
+  a listed server that is not a member, such as one that students wrote.
 - The key `last` is the last index of a server's log, and `lag` is how many entries of the longest log it has not
   applied.
 """

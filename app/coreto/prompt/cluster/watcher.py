@@ -1,4 +1,4 @@
-"""Keeps the latest state of the cluster for one prompt, or for the page.
+"""Keeps the latest state of the cluster for one prompt, or for the web interface.
 
 The *regular* check is the periodic one. The *report* is the supervisor's list of its roles and the active faults.
 
@@ -37,7 +37,7 @@ restarted meanwhile."""
 
 
 class ClusterWatcher:
-    """Checks the cluster. May be used from any thread."""
+    """Checks the cluster. Thread-safe."""
 
     def __init__(self, chat: ChatConnection, on_change: Callable[[ClusterView, ClusterView, bool], None]) -> None:
         """`on_change` gets the former view, the new one, and whether a command has just reported the change."""

@@ -1,7 +1,7 @@
-"""The commands for chatting.
+"""Chat commands.
 
-`@command` takes the usage, the line of help and one or two examples; `also` lists other words for the command. The
-function gets the arguments of the usage in order. A `place` is a conversation: a channel, or `@ana`.
+`@command` takes the usage, the help line and one or two examples; `also` lists aliases. The function gets the arguments
+in the order of the usage line. A `place` is a conversation: a channel, or `@ana`.
 """
 
 from __future__ import annotations

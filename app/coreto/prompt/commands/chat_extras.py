@@ -1,4 +1,4 @@
-"""The less common commands for chatting."""
+"""Less common chat commands."""
 
 from __future__ import annotations
 

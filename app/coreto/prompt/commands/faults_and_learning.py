@@ -1,11 +1,11 @@
 """The commands for learning (/learn, /page), and one command for each fault (/kill, /partition, …).
 
-The fault commands are not written out. Each class in `ROLE_FAULTS` and `LINK_FAULTS` has its command's name, help and
-parser. The loops at the end of this file register a command for each class.
+The fault commands are generated. Each class in `ROLE_FAULTS` and `LINK_FAULTS` has its command's name, help and parser.
+The loops at the end of this file register a command for each class.
 
-The *path* is the ordered list of all lessons, scenarios and other things to learn from (`teaching.learning_path`). A
+The *path* is the ordered list of all lessons, scenarios and other learning material (`teaching.learning_path`). A
 lesson opens in the browser, and a scenario runs at this prompt. Despite their names, `lessons()` and `session.lesson`
-here hold scenarios, and the argument `lesson` may name any step of the path.
+here hold scenarios, and the `lesson` argument may name any step of the path.
 """
 
 from __future__ import annotations

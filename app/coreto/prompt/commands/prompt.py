@@ -2,7 +2,7 @@
 
 `@command` registers each one (see `command_definition`). A command returns what to show: `Done` is a sentence, `Facts`
 a list of labelled values, and `Rows` a table. `Leave` ends this prompt; its second argument says what follows, such as
-line mode ("plain") or a start of the cluster ("up").
+line mode ("plain") or starting the cluster ("up").
 """
 
 from __future__ import annotations

@@ -188,7 +188,7 @@ class PromptCommand(msgspec.Struct, frozen=True):
 
 
 class Reading(msgspec.Struct, frozen=True):
-    """One way to divide a command's arguments into a known user and the rest (see `spaced_names`)."""
+    """One way to split a command's arguments into a known user and the rest (see `spaced_names`)."""
 
     command: PromptCommand
     user: str

@@ -1,4 +1,4 @@
-"""Finds the commands that an unknown command name may stand for."""
+"""Suggests commands for an unknown command name."""
 
 from __future__ import annotations
 

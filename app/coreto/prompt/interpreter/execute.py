@@ -2,14 +2,14 @@
 
 A line may be the answer to a question that the previous line caused. So `execute` tries these meanings in order:
 
-1. The choice of a user, after the question whom an ambiguous name means (`name_question`).
+1. The choice of a user, after asking about an ambiguous name (`name_question`).
 2. Yes or no to a command that has asked for a confirmation (`session.pending_command`). Yes executes that command.
 3. The answer to the banner, such as a name's code (`names.protection`).
 4. A command, or a message for the open conversation. A message is parsed as the command whose name is empty.
 
-A *reading* is one way to split a line at the end of a name without quotes: `/message Bia Souza oi` may be for Bia or
-for Bia Souza. `session.can_ask` says that a person answers questions. `session.is_watched` says that the prompt is in a
-terminal and checks the cluster regularly, so that `session.cluster` is recent.
+A *reading* is one way to split a line at the end of an unquoted name: `/message Bia Souza oi` may be for Bia or for Bia
+Souza. `session.can_ask` means that a person is there to answer questions. `session.is_watched` means that the prompt is
+in a terminal and checks the cluster regularly, so that `session.cluster` is recent.
 """
 
 from __future__ import annotations

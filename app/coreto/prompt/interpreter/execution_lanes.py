@@ -8,8 +8,8 @@ commands that need no server (faults among them), and `leave` for /quit. `parse.
 Each line has a *position*, and begins when the earlier lines of all queues have finished. There are three exceptions. A
 line is *stuck* if it has begun, and has waited for the servers for a while.
 
-- A line of another queue overtakes a stuck line of `chat`, so that a user can look at the cluster and inject faults.
-- Only an *urgent* line, such as /heal, overtakes a stuck line of `cluster`. The unfinished lines before it become
+- A line in another queue overtakes a stuck line in `chat`, so that a user can look at the cluster and inject faults.
+- Only an *urgent* line, such as /heal, overtakes a stuck line in `cluster`. The unfinished lines before it become
   urgent too: they must run before it, so they must overtake as well.
 - At a terminal, a fault is *handed over* if the supervisor has accepted it, but a role has not confirmed it yet. An
   urgent line, /status or /faults overtakes it at once, and so do the lines between the two. The fault keeps its thread,
@@ -47,7 +47,7 @@ Outcome = TypeVar("Outcome")
 
 class PendingLine:
     """An unfinished line in a queue. It counts as stuck from the monotonic time `until`, which is infinite until the
-    line begins. A line of `here` becomes stuck only by being handed over."""
+    line begins. A line in `here` becomes stuck only by being handed over."""
 
     future: Future[Any]
 

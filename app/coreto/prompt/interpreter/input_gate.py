@@ -1,4 +1,4 @@
-"""Turns what a person enters into lines to execute, and holds it back while its destination is unclear."""
+"""Turns user input into lines to execute, and holds it back while its destination is unclear."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Asks a person which user a line means, and warns a script.
+"""Asks which user an ambiguous line refers to or, in a script, prints a warning.
 
 `/message Bia Souza oi` may be for Bia or for Bia Souza. Each such meaning is a *reading* (see `spaced_names`).
 

@@ -1,6 +1,6 @@
 """Parses a line into a command and its arguments, and says in which queue the line waits to be executed.
 
-A line without a slash is parsed as the command `PLAIN_TEXT`. The `kind` of an argument, such as "user" or "place" (a
+A line without a slash is parsed as the `PLAIN_TEXT` command. The `kind` of an argument, such as "user" or "place" (a
 channel, or `@ana`), decides how its value is checked and cleaned. In the functions, `rest` is the part of the line that
 has not been read yet.
 """

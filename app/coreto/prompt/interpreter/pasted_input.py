@@ -1,4 +1,4 @@
-"""Decides whether an input of several lines is one message or a list of commands.
+"""Decides whether multi-line input is one message or a list of commands.
 
 The terminal and the web interface share this rule. Scripts and pipes don't use it: each of their lines is one input.
 """

@@ -1,4 +1,4 @@
-"""Protected names at the prompt: logging in with a code, the question whether to protect, and showing a code.
+"""Protected names at the prompt: logging in with a code, offering to protect a name, and showing a code.
 
 A prompt with `session.control` runs on the teacher's machine. Its window may be on a projector, so it asks before it
 shows a code.

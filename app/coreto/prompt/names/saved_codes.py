@@ -1,11 +1,11 @@
-"""Stores the codes of protected names in files of the user's account.
+"""Stores the codes of protected names in files under the user's account.
 
-Each address of a cluster has a folder, with one file for each name. A file has the code and the cluster's id, so the
-code is found again when the cluster has a new address, and is sent to no other cluster.
+Each cluster address has a folder, with one file for each name. A file has the code and the cluster's id, so the code is
+found again when the cluster has a new address, and is never sent to another cluster.
 
 The name of a file is a hash of the user's name. On a network file system, the hash includes the host name: the
 computers of a lab may share one account and its home folder, and must not use each other's codes. On the computer's own
-disk, the host name is left out, because a laptop may get another one from each new network.
+disk, the host name is left out, because a laptop may get a different one on each network.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The teacher's answers to requests for protected names: `/class requests`, `confirm` and `admit`.
 
-A student who has lost a name's code asks for the name, and her screen shows a few digits. The teacher has two answers:
+A student who has lost a name's code asks for the name, and their screen shows a few digits. The teacher has two
+options:
 
 - *Confirm* one request, after comparing those digits. The student gets the name with all its messages.
 - *Admit* all requests at once, without comparing. The students get their names without the earlier private messages.

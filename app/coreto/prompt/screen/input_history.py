@@ -1,7 +1,7 @@
 """The history of typed lines.
 
-Students may share an account, and so the history file. It only gets commands that reveal nothing personal. All other
-lines stay in memory until their author logs out.
+Students may share an account, and therefore the history file, so it only stores commands that reveal nothing personal.
+All other lines stay in memory until their author logs out.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The commands for somebody's project that runs under the tap, typed at its prompt or sent by its page.
+"""The commands for a project running under the tap, typed at its prompt or sent from its web interface.
 
-The faults are those of our own cluster, with the same words. There is no chat, and nothing is asked of the programs:
-every answer comes from what the tap has seen.
+The fault commands are the same as for our own cluster. There is no chat, and the programs are never queried: every
+answer comes from what the tap has seen.
 
 A *finding* is a likely mistake that the tap has noticed in the traffic. The sign ≈ marks what the tap has only
 inferred, such as the role of a container. `COMMANDS` lists the commands, and `TappedProject` executes them.
@@ -54,7 +54,7 @@ STATES = {
 
 
 class TappedProject:
-    """What the prompt and the page know of a running project. May be used from any thread."""
+    """What the prompt and the web interface know about a running project. Thread-safe."""
 
     def __init__(self, run: ProjectRun, summary: Callable[[], Summary]) -> None:
         """`summary` returns what the tap knows so far; it is called while `run.lock` is held. The caller sets `save`

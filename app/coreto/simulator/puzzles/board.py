@@ -1,6 +1,7 @@
-"""What the player of a puzzle sees after each move: the servers, their logs, and the messages on their way.
+"""What the player of a puzzle sees after each move: the servers, their logs, and the messages in flight.
 
-A `Board` is sent to the web page. It contains no sentences: the page makes those (`page/files/texts/board.js`).
+A `Board` is sent to the web interface. It contains no sentences: the web interface generates those
+(`page/files/texts/board.js`).
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ CHAT_MAX = 200
 
 
 class Tile(msgspec.Struct, frozen=True):
-    """An entry of a log, which the page draws as a tile. Only noops and chat messages are shown."""
+    """A log entry, which the web interface draws as a tile. Only noops and chat messages are shown."""
 
     index: int
     epoch: int
@@ -45,7 +46,7 @@ class MessageContent(msgspec.Struct, frozen=True):
 
 
 class MessageInFlight(msgspec.Struct, frozen=True):
-    """A message on its way."""
+    """A message in flight."""
 
     number: int
     """Its number among all messages that have waited for the player in this game."""
@@ -76,8 +77,8 @@ class ServerState(msgspec.Struct, frozen=True):
 class Note(msgspec.Struct, frozen=True):
     """Something that a move caused, such as `Note("on_disk", "s2", "pizza")`.
 
-    `kind` selects the page's sentence. `name` is a server or the client, and `about` is a text, an epoch or another
-    detail.
+    `kind` selects the web interface's sentence. `name` is a server or the client, and `about` is a text, an epoch or
+    another detail.
     """
 
     kind: str
@@ -86,7 +87,7 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Harm(msgspec.Struct, frozen=True):
-    """What a user would see going wrong at the server `name`, with the chat message `text`. It wins the puzzle.
+    """What a user would see going wrong at the server `name`, with the chat message `text`. Causing it wins the puzzle.
 
     twice       the server shows the message twice
     gone        the message had its ✓, but the server coordinates without it

@@ -1,6 +1,6 @@
 """Reads the built-in puzzles, and finds the lines of `core` that implement the rule that each one switches off.
 
-A puzzle is a protocol script in the folder `builtin` (docs/design/scripts.md). Its comments, of the form `# key:
+A puzzle is a protocol script in the `builtin` folder (docs/design/scripts.md). Its comments, of the form `# key:
 English | Português`, hold its texts. Its commands are `stage …`, then the *opening*, which prepares the board, then the
 line `solution`, and then moves that win.
 """

@@ -1,9 +1,9 @@
 """The virtual cluster (*stage*) of a puzzle, in which only the messages that matter wait for the player.
 
 Entries, promises, and the client's requests and replies wait until the player delivers or drops them. *Routine*
-messages, such as heartbeats and pre-votes, arrive by themselves. They are lost while another message waits on their
-way, so a player who holds a message back also holds back the heartbeats behind it. A real network may do all of this,
-so every game is a possible run of the servers.
+messages, such as heartbeats and pre-votes, arrive automatically. They are lost while another message is waiting on the
+same link, so a player who holds a message back also holds back the heartbeats behind it. A real network may do all of
+this, so every game is a possible run of the servers.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class ClientWrite(msgspec.Struct):
 
 
 class _LenientCheckers(Checkers):
-    """Ignores violations, so that the game goes on: an invariant breaks some moves before a user notices harm."""
+    """Ignores violations, so that the game continues: an invariant breaks a few moves before a user notices harm."""
 
     def _fail(self, invariant: str, text: str) -> None:
         pass

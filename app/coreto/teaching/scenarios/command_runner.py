@@ -1,4 +1,4 @@
-"""The interface through which scenarios run the commands of the prompt; `cli.teaching.scenario` implements it.
+"""The interface through which scenarios run REPL commands; `cli.teaching.scenario` implements it.
 
 The prompt is in a higher layer, so this package cannot import it. This module also fills in the *placeholders* of a
 command: `/kill {first}` becomes `/kill s3`.

@@ -3,8 +3,8 @@
 The steps run in one thread; each client has its own. The deadline of a step is extended while the computer is too busy
 to run the cluster.
 
-A step waits for its conditions, and then runs commands such as `/kill {first}`. A *placeholder* like `{first}` stands
-for a server, here the first coordinator.
+A step waits for its conditions, and then runs commands such as `/kill {first}`. A *placeholder* like `{first}`
+represents a server, here the first coordinator.
 
 Every wait has one of three outcomes: "met" (the condition became true in time), "missed" (it did not, which counts
 against the cluster), or "too_slow" (the computer stalled so much that nothing can be concluded).

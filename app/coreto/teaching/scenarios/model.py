@@ -2,7 +2,7 @@
 
 A scenario is an experiment, written in TOML: clients use a cluster while *steps* inject faults, and rules then judge
 the run. *Writers* publish, *readers* page through the history, and *listeners* subscribe. A *pattern* is a table that
-describes an event of the journal, such as `{event = "role_changed", state = "coordinator"}`.
+describes a journal event, such as `{event = "role_changed", state = "coordinator"}`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Verdict = Literal["valid", "invalid", "unknown"]
 
 
 class Text(msgspec.Struct, frozen=True):
-    """A title or a paragraph, in one language or in both. Readers of a missing language get the other."""
+    """A title or a paragraph, in one language or in both. A missing language falls back to the other."""
 
     pt: str = ""
     en: str = ""

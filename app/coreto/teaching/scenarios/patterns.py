@@ -1,4 +1,4 @@
-"""Patterns, by which a scenario describes the journal events that it waits for, expects or forbids.
+"""Patterns that describe the journal events a scenario waits for, expects or forbids.
 
 A pattern is a TOML table, such as `{event = "role_changed", state = "coordinator"}`: `event` is the kind of event, and
 the other keys are fields of the event. An event matches if all these fields match. If a field of the event is a list,

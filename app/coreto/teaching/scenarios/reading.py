@@ -2,7 +2,7 @@
 
 `TomlFile.convert` checks the keys and their types against `model.Scenario`. The functions named `..._mistakes` then
 check the values. They yield each error as a `Difference`: the path of a key, such as `("steps", 0, "do")`, and a
-sentence. The `runner` checks the prompt commands in the steps, and runs none.
+sentence. The `runner` checks the prompt commands in the steps without running them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Runs the cluster of a scenario (its *stage*), and reads its state for the verdict.
 
-A busy computer must not make a correct cluster fail. So `StallMeter` sleeps in a loop and adds up by how much it
+A busy computer must not make a correct cluster fail. So `StallMeter` sleeps in a loop and adds up how much it
 oversleeps, and a `Deadline` grows with these *stalls*. A deadline of 30 s grows to 40 s after 2 s of stalls.
 """
 
@@ -47,7 +47,7 @@ EVENTS_MAX = 100_000
 
 
 class StateEvents:
-    """Keeps all events of a run that are not about messages; may be used from any thread."""
+    """Keeps all events of a run that are not about messages; thread-safe."""
 
     def __init__(self) -> None:
         self._events: list[Event] = []

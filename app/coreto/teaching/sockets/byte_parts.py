@@ -1,8 +1,8 @@
 """Splits a MessagePack map into its parts, each beside the same part in JSON.
 
-The lens Bytes shows the result, so that a student can compare the two formats byte by byte. For example, the field
-`"user":"ana"` becomes one `Line` with two `Piece`s: the head `a4` with the letters of `user`, and `a3` with those of
-`ana`.
+The Bytes tab shows the result, so that a student can compare the two formats byte by byte. For example, the
+`"user":"ana"` field becomes one `Line` with two `Piece`s: the header `a4` with the letters of `user`, and `a3` with
+those of `ana`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The base class of the socket experiments in lessons: it owns the sockets, and records a trace for the page.
+"""The base class of the socket experiments in lessons: it owns the sockets, and records a trace for the web interface.
 
 An experiment plays *moves*, such as `request ana s1 hi`, between a few imaginary *programs*, such as `ana` and `s1`.
-The page draws the trace as a sequence diagram, with a column for each program.
+The web interface draws the trace as a sequence diagram, with a column for each program.
 
 One thread plays every program, over ZeroMQ's `inproc` transport, so no port is opened. A broker or proxy forwards only
 when a move lets it. That fixes the order of events; whether a message is refused, delivered or dropped, and who gets
@@ -28,8 +28,8 @@ during `send`, and only the notification of the receiving socket may be late."""
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One line of the diagram: a message that passes the programs in `path`, or an event at one program. `move` is the
-    position of the move that caused it. The page has the wording for each `kind`."""
+    """One line of the diagram: a message that passes through the programs in `path`, or an event at one program. `move`
+    is the position of the move that caused it. The web interface has the wording for each `kind`."""
 
     move: int
     kind: str

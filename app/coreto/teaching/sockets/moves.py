@@ -1,6 +1,6 @@
-"""Parses the moves of a socket experiment, as a lesson writes them. docs/en/lesson-format.md describes each.
+"""Parses the moves of a socket experiment, as written in a lesson. docs/en/lesson-format.md describes each.
 
-A *move* is one line, a verb with its arguments: `request ana s1 hi` lets the client ana send "hi" to the server s1. A
+A *move* is one line, a verb with its arguments: `request ana s1 hi` makes the client ana send "hi" to the server s1. A
 *sandbox* is the list of moves on one card of a lesson. All its moves must belong to the same kind of experiment:
 requests, publications, or the reference.
 """

@@ -1,7 +1,7 @@
-"""The experiment about publish and subscribe, for lessons (see `experiment`).
+"""The publish-subscribe experiment for lessons (see `experiment`).
 
-Servers have PUB sockets, and readers have SUB sockets. Between them is a proxy of an XSUB socket (`_front`) and an XPUB
-socket (`_back`). Publications pass it from front to back, and subscriptions the other way.
+Servers have PUB sockets, and readers have SUB sockets. Between them is a proxy made of an XSUB socket (`_front`) and an
+XPUB socket (`_back`). Publications pass through it from front to back, and subscriptions the other way.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from coreto.teaching.sockets.moves import Move
 class Publications(Experiment):
     """Plays the moves `subscribe`, `join`, `leave` and `publish`.
 
-    `join` is a subscription that arrives only after the next publication. It shows ZeroMQ's "slow joiner", who misses a
-    message although she has subscribed before it was sent.
+    `join` is a subscription that arrives only after the next publication. It shows ZeroMQ's "slow joiner", which misses
+    a message despite subscribing before it was sent.
     """
 
     def _set_up(self) -> None:

@@ -1,8 +1,7 @@
-"""The experiment about the reference, for lessons (see `experiment`): a server that stops sending heartbeats drops off
-the list.
+"""The reference experiment for lessons (see `experiment`): a server that stops sending heartbeats drops off the list.
 
 The programs have REQ sockets. The reference is Coreto's real state machine, behind a REP socket. Its time is virtual,
-and advances only with the move `wait`.
+and advances only with the `wait` move.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from coreto.wire.codec import decode, encode
 
 
 class Reference(Experiment):
-    """The moves `heartbeat`, `kill`, `wait` and `list`."""
+    """Plays the moves `heartbeat`, `kill`, `wait` and `list`."""
 
     def _set_up(self) -> None:
         """Open a socket for each program, and give each a column of the diagram (`_add`)."""

@@ -1,5 +1,5 @@
-"""Runs a socket experiment of a lesson. Each call plays all moves from the beginning on new sockets, so no state is
-kept between two requests of the page."""
+"""Runs a lesson's socket experiment. Each call plays all moves from the beginning on new sockets, so no state is kept
+between browser requests."""
 
 from __future__ import annotations
 

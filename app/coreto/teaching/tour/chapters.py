@@ -2,7 +2,7 @@
 
 The tour is a scenario (`SCENARIO`) that is run one step at a time, with explanations between the steps: it kills the
 coordinator, restarts it, and makes a clock jump. `_Tour` has the order of the chapters, the constants after it have
-their texts, and a `Narrator` shows them. The rules of every scenario then judge the run. In the steps, `{first}` is the
+their texts, and a `Narrator` shows them. The standard scenario rules then judge the run. In the steps, `{first}` is the
 first coordinator, and `{second}` another server.
 """
 
@@ -431,7 +431,7 @@ class Narrator:
 
 
 class JournalNarrator(Narrator):
-    """Reports the tour as journal events, so that the web page can show it."""
+    """Reports the tour as journal events, so that the web interface can show it."""
 
     def __init__(self, recorder: Recorder) -> None:
         super().__init__(lambda line: None, fast=False)

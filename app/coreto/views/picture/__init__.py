@@ -1,4 +1,4 @@
-"""Converts journal events into space-time diagrams, plots, and files for other programs.
+"""Converts journal events into sequence diagrams, plots, and files for other programs.
 
 `draw` is the entry point. A diagram passes through `event_selection` (which events), `layout` (lanes and rows: a
 `model.Picture`), and then `text`, or `coordinates` and `svg`. A plot passes through `series` (curves) and `plot`.

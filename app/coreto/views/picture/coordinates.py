@@ -1,7 +1,7 @@
 """Converts a diagram's lanes and rows into shapes with coordinates, so that no labels overlap.
 
-The label of each arrow takes the first free place along the arrow. If there is none, the rows move apart, and all
-labels are placed again. A label that has no place after `ATTEMPTS_MAX` attempts is left out.
+The label of each arrow takes the first free spot along the arrow. If there is none, the rows move apart, and all labels
+are placed again. A label that does not fit after `ATTEMPTS_MAX` attempts is left out.
 
 `layout` explains dots, bands and role spans, and `svg` the style strings, such as "fault 1.3 lost". Lengths are in SVG
 units. A *break* is the dashed line between two rows that are far apart in time.

@@ -1,6 +1,6 @@
 """Finds the start and the end of each fault in a journal.
 
-A `FaultChanged` event records the start (`on`) or the end of a fault. A fault of one role has only a `target`. A
+A `FaultChanged` event records the start (`on`) or the end of a fault. A single-role fault has only a `target`. A
 network fault also has a `source`: it affects the *link* from source to target. One command, such as a partition,
 changes many links at once; their events are grouped, so that a picture shows one fault.
 """
@@ -24,7 +24,7 @@ TOGETHER_SECONDS = 0.1
 
 
 class FaultPeriod(msgspec.Struct, frozen=True, rename={"description": "words"}):
-    """A fault of one role (`lane`), or a network fault (`lane` is empty). Network faults affect the messages between
+    """A single-role fault (`lane`), or a network fault (`lane` is empty). Network faults affect the messages between
     roles."""
 
     kind: str

@@ -1,6 +1,6 @@
 """Arranges the selected events as a diagram: lanes, rows, arrows, and bands for faults.
 
-The result is a space-time diagram without coordinates, in which time runs down:
+The result is a sequence diagram without coordinates, in which time runs downwards:
 
 - A *dot* is an event on a lane.
 - An *arrow* is a message. It is horizontal if only one end recorded the message, as with clients, which record nothing.

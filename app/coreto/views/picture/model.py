@@ -1,4 +1,4 @@
-"""A space-time diagram as data: lanes side by side, and rows from top to bottom.
+"""A sequence diagram as data: lanes side by side, and rows from top to bottom.
 
 Every arrow points down, or is horizontal if the journal recorded only the sending or only the receipt of the message.
 

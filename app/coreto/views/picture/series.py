@@ -1,4 +1,4 @@
-"""Computes curves from a journal: clock offsets, Lamport values, latency, commits and log indexes over time.
+"""Computes curves from a journal: clock offsets, Lamport timestamps, latency, commits and log indexes over time.
 
 `series_of` returns the numbers, and `plot` draws them. A *panel* is one plot. A curve consists of *pieces*, with a gap
 where, for example, its server was down. A *slice* is one of the equal time intervals for which rates and latencies are
@@ -139,7 +139,7 @@ def _coordinator_marks(events: Sequence[Event], start_time: float) -> Iterator[P
 
 
 class _AppliedRange(NamedTuple):
-    """The log entries `first` to `last` that a server applied. If `first` is 0, the server ended at that time."""
+    """The log entries `first` to `last` that a server applied. If `first` is 0, the server stopped at that time."""
 
     time: float
     name: str
@@ -345,8 +345,8 @@ def _latency_panel(slices: Mapping[int, Sequence[float]], title: str, seconds: f
 
 
 class _Latencies:
-    """The milliseconds from each request to its reply, by the slice of the request's time. Replies on one connection
-    are in the order of the requests."""
+    """The milliseconds from each request to its reply, grouped by the request's time slice. Replies on one connection
+    are in request order."""
 
     def __init__(self, start_time: float, slice_seconds: float) -> None:
         self._start_time = start_time

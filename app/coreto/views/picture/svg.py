@@ -1,9 +1,9 @@
 """The shapes of diagrams and plots, and how they are written as SVG, without scripts or fonts.
 
-A shape's `style` is a few words. The first is a colour of `LIGHT`. A line adds its width and a dash of `DASHES`
-("fault 1.3 lost"), a filled shape its opacity ("fault 0.16"), and a text further CSS classes ("ink halo").
-The colour `reign` is that of a coordinator. A *halo* is an outline in the background's colour, which keeps a text
-readable on top of lines. A shape's `title` is its tooltip.
+A shape's `style` is a few words. The first is a colour from `LIGHT`. A line adds its width and a dash pattern from
+`DASHES` ("fault 1.3 lost"), a filled shape its opacity ("fault 0.16"), and text adds more CSS classes ("ink halo"). The
+colour `reign` marks a coordinator. A *halo* is an outline in the background's colour, which keeps text readable on top
+of lines. A shape's `title` is its tooltip.
 """
 
 from __future__ import annotations

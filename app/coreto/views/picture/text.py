@@ -3,7 +3,7 @@
 A message takes one line if its sender and its receiver have no other events while it is on its way. Otherwise it takes
 two lines, because the events of a lane must stay in order.
 
-The numbers in brackets are Lamport values:
+The numbers in brackets are Lamport timestamps:
 
     +0.001    ●───▶●    (4→5) append 7      the whole message in one line
     +0.002    ●    │    (6) append 8 is sent to s2      its departure ...
