@@ -65,7 +65,7 @@ def test_yes_or_no_flag_can_be_set_by_an_environment_variable(monkeypatch, text,
 
 def test_yes_or_no_flag_accepts_only_words_for_yes_and_no(capsys, monkeypatch):
     monkeypatch.setenv("CORETO_WIDE", "perhaps")
-    assert "CORETO_WIDE: write 1 or 0, not 'perhaps'" in refusal(capsys, "up")
+    assert "CORETO_WIDE: use 1 or 0, not 'perhaps'" in refusal(capsys, "up")
 
 
 @pytest.mark.parametrize("command", ["up", "reference", "broker", "server"])
@@ -158,7 +158,7 @@ def test_help_is_printed_even_if_the_settings_file_is_invalid(write, capsys):
         ("steered = true", "steered: there is no such setting"),
         ("help = true", "help: there is no such setting"),
         ('"a\\nb" = 1', "a?b: there is no such setting"),
-        ("[upp]\nservers = 3", "upp: a table has the name of a command: did you mean up?"),
+        ("[upp]\nservers = 3", "upp: a table must be named after a command: did you mean up?"),
         ("[settings]\nservers = 3", "remove this line"),
         ("[bot]\nservers = 3", ":2: bot.servers: there is no such setting"),
         ('[up]\nlang = "pt"', "above the first table"),
@@ -282,7 +282,7 @@ def test_table_sets_something_for_one_command_and_overrides_the_rest_of_the_file
 def test_setting_with_two_meanings_outside_a_table_gives_a_warning(write, capsys):
     write("rate = 2")
     assert parse(["bench", "publish"]).rate == 2
-    assert "coreto.toml:1: rate: this setting counts for `bench` and for `bot`" in capsys.readouterr().err
+    assert "coreto.toml:1: rate: this setting applies to both `bench` and `bot`" in capsys.readouterr().err
     assert parse(["bench", "publish", "--rate", "9"]).rate == 9
     assert capsys.readouterr().err == ""
 
@@ -322,4 +322,4 @@ def test_flags_are_read_like_settings_if_the_shell_has_not_expanded_them(folder,
 def test_path_that_the_systems_encoding_lacks_is_refused_with_the_cause(write, capsys, monkeypatch):
     write('data = "lição"')
     monkeypatch.setattr(os, "fsencode", lambda path: os.fspath(path).encode("ascii"))
-    assert "data: this system cannot use these letters" in refusal(capsys, "up")
+    assert "data: this system cannot use these characters" in refusal(capsys, "up")

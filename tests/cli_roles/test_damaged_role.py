@@ -48,6 +48,6 @@ def test_server_repairs_its_damaged_log_if_server_addresses_have_changed(tmp_pat
         damage(tmp_path / "a")
         for name in moved:
             village.start_server(name, "--genesis", "3", "--lang", "en")
-        wait_until(lambda: "The log of a is complete again." in village.roles["a"].errors(), "it is mended", PATIENCE)
+        wait_until(lambda: "a's log is complete again." in village.roles["a"].errors(), "it is mended", PATIENCE)
         with PlainClient(context, address(village.roles["a"]), PATIENCE) as client:
             wait_until(lambda: texts(client) == [SECRET], "it has everything again", PATIENCE)

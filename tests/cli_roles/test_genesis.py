@@ -29,7 +29,7 @@ def joined(tmp_path, monkeypatch):
 def test_founding_server_with_data_from_a_different_cluster_is_refused_and_not_told_to_wipe_it(joined):
     finished = run("server", "--name", NAME, "--reference", NOWHERE, "--genesis", "3", "--lang", "en")
     assert finished.returncode == 1
-    assert f"{joined} has the data of another cluster" in finished.stderr
+    assert f"{joined} has another cluster" in finished.stderr
     assert "reset" not in finished.stderr
 
 

@@ -52,7 +52,7 @@ def _told(folder: Path, many: list[str]) -> tuple[str, list[Event]]:
     flags = ["--ephemeral", "--lang", "en", "--journal", str(folder / "j.jsonl"), "--script", str(folder / "script")]
     finished = run("up", *ports, *flags, *many, seconds=SECONDS)
     assert finished.returncode == 0, finished.stderr
-    assert "A rule is broken" not in finished.stderr
+    assert "A rule was violated" not in finished.stderr
     return finished.stdout, read_journal(folder / "j.jsonl")[1]
 
 
@@ -104,7 +104,7 @@ def test_send_event_contains_the_lamport_value_of_the_message(story):
 
 def test_why_command_explains_recorded_events(story):
     said, _events = story
-    assert "somebody kills s3" in said
+    assert "injected fault: s3 is killed" in said
     assert "acknowledges the first write" in said
 
 

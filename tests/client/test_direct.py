@@ -79,7 +79,7 @@ def port_that_closes(times):
 )
 def test_missing_key_is_named_although_the_first_connections_close_without_a_reason(context, monkeypatch, call):
     monkeypatch.setattr(direct_requests, "CONNECT_MS", 60_000)
-    with port_that_closes(times=4) as address, pytest.raises(UnreachableError, match="requires the key"):
+    with port_that_closes(times=4) as address, pytest.raises(UnreachableError, match="requires the cluster key"):
         call(context, address)
 
 
@@ -91,7 +91,7 @@ def test_nothing_counts_as_published_with_the_key_of_another_cluster(guarded, ke
 
 def test_nothing_counts_as_published_at_a_port_that_only_accepts(context):
     """The port of a suspended proxy does that."""
-    with socket.create_server(("127.0.0.1", 0)) as listener, pytest.raises(UnreachableError, match="No answer"):
+    with socket.create_server(("127.0.0.1", 0)) as listener, pytest.raises(UnreachableError, match="No response"):
         publish_direct(context, f"tcp://127.0.0.1:{listener.getsockname()[1]}", [b"geral", b"oi"])
 
 
@@ -127,5 +127,5 @@ def test_reply_that_is_no_message_is_a_protocol_error(context):
 
 
 def test_address_whose_port_for_the_key_cannot_exist_is_explained(context, key):
-    with pytest.raises(UnreachableError, match=r"port of tcp://127\.0\.0\.1:65535 is too high"):
+    with pytest.raises(UnreachableError, match=r"port in tcp://127\.0\.0\.1:65535 is too high"):
         ask_direct(context, "tcp://127.0.0.1:65535", "clock", key=key)

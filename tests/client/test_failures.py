@@ -293,6 +293,6 @@ def test_another_address_is_advised_only_if_the_cluster_has_not_given_this_one(i
     directory = Directory.of_servers({"s1": free_address()}) if is_own else Directory()
     with Client(free_address(), settings=QUICK, directory=directory) as client:
         client.is_command_line = True
-        with pytest.raises(UnreachableError, match="No answer from") as caught:
+        with pytest.raises(UnreachableError, match="No response from") as caught:
             client.users()
     assert ("--host" in str(caught.value)) is not is_own

@@ -16,7 +16,7 @@ def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
     assert (header.version, hosts_of(events)["alfa"].role) == (2, "server")
     assert [named.coordinator for named in changes_of_coordinator(events)] == ["alfa", "beta"]
     assert [describe_event(found) for found in findings_of(events)] == [
-        "ana got no reply from alfa to its request “history”.",
+        "ana got no reply from alfa to its “history” request.",
         "bia exited with status 0.",
     ]
     assert "≈ tick" in draw_text(events)

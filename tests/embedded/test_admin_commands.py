@@ -16,7 +16,7 @@ def test_admin_tool_and_bots_work_and_end_with_the_cluster():
         assert cluster.execute("announce s1")["done"].startswith("Announced s1")
         cluster.execute("bots 2")
         wait_until(lambda: client.users() == ["bot1", "bot2"], "the bots have logged in")
-        with pytest.raises(RefusedError, match="only at the broker"):
+        with pytest.raises(RefusedError, match="only disrupt client messages at the broker"):
             cluster.execute("drop proxy clients 100%")
 
 

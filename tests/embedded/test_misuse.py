@@ -83,7 +83,7 @@ def test_threads_share_a_client_and_a_subscription_until_it_is_closed(ana, room)
         wait_until(lambda: len(got) >= 40, "every message is read")
     assert [reader.result() for reader in readers] == [None, None]
     assert sorted(got) == sorted(sent) == list(range(1, 41))
-    with pytest.raises(ClosedError, match="subscription has been closed"):
+    with pytest.raises(ClosedError, match="subscription or its client has been closed"):
         messages.receive()
 
 

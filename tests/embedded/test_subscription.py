@@ -67,11 +67,11 @@ def test_polls_of_a_stopped_cluster_wait_only_once_and_say_that_it_is_silent(tmp
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
             cluster.execute("login ana")
             messages = client.subscribe(user="ana")
-        assert "has not answered" in idle(messages, 0)
+        assert "has not responded" in idle(messages, 0)
         with monkeypatch.context() as patch:
             patch.setattr("coreto.client.subscription_driver.ABSENCE_SECONDS", SECONDS)
             patch.setattr(SessionDriver, "wait", lambda *_arguments: pytest.fail("the poll waits"))
-            assert "has not answered" in idle(messages, 0)
+            assert "has not responded" in idle(messages, 0)
 
         # The program does something else for longer than its fetch may take. Meanwhile the cluster comes back.
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
@@ -224,5 +224,5 @@ def test_subscription_outlasts_a_restart_but_refuses_another_cluster(tmp_path, c
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
             cluster.execute("message ana oi", user="ana")
             assert messages.receive(SECONDS).message == "oi"
-        with LocalCluster(1, base_port=port), pytest.raises(RefusedError, match="Another cluster"):
+        with LocalCluster(1, base_port=port), pytest.raises(RefusedError, match="A different cluster"):
             messages.receive(SECONDS)

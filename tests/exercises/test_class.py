@@ -155,7 +155,7 @@ def test_every_hand_in_has_a_row_that_says_what_was_found(tmp_path, monkeypatch)
         ("dora", "no solution", "lamport.py is empty."),
         ("eva", "no solution", "The folder is empty."),
         ("fabio", "no solution", "This is Coreto's worked solution."),
-        ("gil", "no solution", "The only solutions here are those of Coreto's manual."),
+        ("gil", "no solution", "The only solutions here are the ones from Coreto's manual."),
         ("hugo", "no solution", "I can't read work.ipynb: the file is not a Jupyter notebook, or is damaged."),
         ("ivo", "passed", None),
     ]
@@ -196,7 +196,7 @@ def test_hand_in_imports_its_own_files_and_the_library_but_nobody_elses(tmp_path
         ("gil", None),
     ]
     assert (rows[2]["line"], rows[2]["sentence"].split()[0], skipped) == (None, "util/ids.py:2:", [])
-    assert "answer.py is not part of this hand-in" in rows[4]["sentence"]
+    assert "answer.py is not part of this submission" in rows[4]["sentence"]
 
 
 @pytest.mark.parametrize("arguments", [["ana"], ["ana/lamport.py"], ["ana/*.py"], ["."]])
@@ -226,7 +226,7 @@ def test_passing_class_is_a_table_with_progress_and_marks_nothing_as_solved(tmp_
 @pytest.mark.parametrize(
     ("arguments", "advice"),
     [
-        (["."], "No Python file with a subclass of Node"),
+        (["."], "has no Python file with a subclass of Node"),
         ([".", "missing.py"], "missing.py: there is no such file"),
         ([".", "--exercise", "paxos"], "The exercises are: lamport"),
         ([".", "--csv", "nowhere/class.csv"], "an existing folder"),

@@ -36,7 +36,7 @@ def test_learn_writes_the_starter_in_her_language_and_never_overwrites_it():
     file = Path("bully_election.py")
     assert file.read_bytes() == starter_path("bully-election", "pt").read_bytes()
     file.write_text("my work")
-    assert "exists already" in coreto("learn", "bully-election").stdout
+    assert "already exists" in coreto("learn", "bully-election").stdout
     assert file.read_text() == "my work"
 
 
@@ -48,7 +48,7 @@ def test_exercise_is_remembered_only_after_all_levels_and_seeds_have_passed():
     finished = coreto("simulate", "mine.py")
     assert finished.returncode == 0
     assert "1040 runs" in finished.stdout
-    assert "no proof" in finished.stdout
+    assert "not a proof" in finished.stdout
     assert "Write a Lamport clock (solved)" in coreto("learn").stdout
 
 

@@ -35,7 +35,7 @@ def test_every_fault_of_a_role_is_described():
     assert [name for name, _line in lines] == ["s1", "s2", "s3", *["s4"] * 5]
     assert "paused" in words[0]
     assert "was killed" in words[1]
-    assert "by itself" in words[2]
+    assert "halted" in words[2]
     assert "one more message" in words[3]
     assert "50 ms" in words[4]
     assert "full" in words[5]

@@ -89,7 +89,7 @@ def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(brok
         with pytest.raises(RefusedError) as caught:
             chat.publish("ana", "nowhere", "oi")
         assert caught.value.rule == "channel_unknown", "nothing was lost, so nothing is in doubt"
-        assert check_health(ChatSession(chat)).problems[0].startswith("the broker does not answer")
+        assert check_health(ChatSession(chat)).problems[0].startswith("the broker is not responding")
         broken.do(Restart("broker"))
         wait_until(lambda: check_health(ChatSession(chat)).problems == (), "the servers have greeted the new broker")
 

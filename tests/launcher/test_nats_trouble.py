@@ -105,7 +105,7 @@ def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data)
         one.wait_told("runs on an older copy")
         assert [type(warning) for warning in one.control.in_force().warnings] == [StreamTrouble]
         nats.restore(newer)
-        one.wait_told("works again")
+        one.wait_told("is working again")
         one.write("new")
         assert one.history() == ["old", "old too", "acknowledged", "new"]
         assert "reset" not in " ".join(one.said)
@@ -128,7 +128,7 @@ def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_
     assert advised(kept, "may have the only copy of the last messages") == commands
     history, said = after_following(call, data, commands)
     assert history == ["old", "old too", "acknowledged"]
-    assert "older than the files" in said
+    assert "is gone, or older than" in said
 
 
 def _has_stored(one, name, text):
@@ -218,7 +218,7 @@ def test_refusal_of_nats_is_reported_in_its_own_words_and_writes_go_on_when_the_
         one.wait_told("NATS refuses to store the log (message size exceeds maximum allowed)")
         nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msg_size=-1))
         one.write("y" * 3000)
-        one.wait_told("works again")
+        one.wait_told("is working again")
 
 
 @with_nats
@@ -227,7 +227,7 @@ def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_
         one.write("one")
     assert f"is in NATS at {nats.url}: leave out --log" in refusal(data, *OWN, servers=1)
     with Nats(tmp_path) as other:
-        assert "does not have the log of this cluster" in refusal(data, other.url, servers=1)
+        assert "does not have this cluster" in refusal(data, other.url, servers=1)
         assert [path.name for path in (data / "servers/stream").iterdir()] == ["addresses"]
         assert (data / "servers/stream/addresses").read_text().split() == [nats.url]
         other.restore(nats.copy("copy"))
@@ -303,7 +303,7 @@ def own(folder, base):
 @with_nats
 def test_busy_port_of_our_nats_servers_is_named_at_once(tmp_path):
     base = free_base_port()
-    cause = rf"another program uses their ports \({base + NATS + 1}\)"
+    cause = rf"another program is using their ports \({base + NATS + 1}\)"
     with socket.create_server(("127.0.0.1", base + NATS + 1)), pytest.raises(NatsError, match=cause):
         own(tmp_path / "stream", base).open_for("test", OWN, [])
     assert not (tmp_path / "stream").exists()

@@ -18,9 +18,9 @@ def test_harmless_part_does_not_clear_the_refusal_of_an_earlier_one(tmp_path):
         check_settings(model, folder)
     assert str(refusal.value).splitlines()[1:] == [
         "a: `privileged` is not allowed.",
-        f"a: `volumes` leads outside the project's folder, to {far.as_posix()}.",
+        f"a: `volumes` points outside the project folder, to {far.as_posix()}.",
         "v: `volumes.external` is not allowed.",
         "n: `networks.driver: macvlan` is not allowed.",
         "s: `secrets.external` is not allowed.",
-        "s: `secrets` leads outside the project's folder, to ../near.",
+        "s: `secrets` points outside the project folder, to ../near.",
     ]

@@ -20,7 +20,7 @@ from tests.support.waiting import wait_until
 SECONDS = 90.0
 """Maximum wait for each step, on a busy machine too."""
 CHANNEL = "geral"
-NAME_QUESTION = "whom you invite"
+NAME_QUESTION = "people you invite"
 """Before the first invitation, the teacher is asked to protect their name."""
 
 

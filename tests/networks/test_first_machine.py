@@ -29,7 +29,7 @@ def test_replaced_first_machine_returns_without_harm(lab):
     lab.first.power_off()
     late = lab.chat(lab.third, "bia")
     lab.write(late, chat)
-    chat.shows("the broker does not answer")
+    chat.shows("the broker is not responding")
     assert "lab-02" in lab.student.does("members", "--host", lab.third.address)
 
     taking = ("--take-over", lab.third.address)
@@ -37,7 +37,7 @@ def test_replaced_first_machine_returns_without_harm(lab):
         refused = lab.student.run("up", *taking, *codes[:3], wrong)
         assert (refused.returncode, "No server accepts the code" in refused.stderr) == (1, True)
     lab.start_teacher(*taking, *codes, on=lab.second).shows("You are in geral")
-    lab.third.running[0].shows(f"The first machine is at {lab.second.address} now")
+    lab.third.running[0].shows(f"The first machine is now at {lab.second.address}")
     lab.write_by_phone("caio", chat, late)
     lab.check_history(lab.student, lab.second.address)
     chat.shows("The problem has been resolved")
@@ -126,21 +126,21 @@ def test_advice_to_take_over_names_the_servers_own_address_and_is_withdrawn(room
     window = room.second.running[0]
     wait_until(lambda: any('"teacher"' in file.read_text() for file in room.second.home.rglob("lab.json")), "the key")
     room.second.hosts.end_lease(room.second.name)
-    assert window.shows(r"does not answer this one.*--take-over ([^`]+)`")[1] == room.second.address
+    assert window.shows(r"is unreachable from here.*--take-over ([^`]+)`")[1] == room.second.address
     room.second.readdress(offset=0)
-    window.shows(r"(?s)--take-over.*answers again: do not replace it")
+    window.shows(r"(?s)--take-over.*is responding again: do not replace it")
 
 
 @further_take_over
 def test_join_code_alone_moves_no_server_and_gives_no_right(lab):
     student = lab.student.open("up", "--plain", "--take-over", lab.second.address, *lab.joining[2:])
-    student.shows("no server follows by itself")
+    student.shows("the servers won't switch over automatically")
     student.shows("/quit")
     assert lab.student.run("exec", "class close").returncode != 0
     lab.write(lab.chat(lab.first), lab.teacher)
     lab.teacher.type("/status", "lab-03: role")
-    lab.teacher.type("/quit", "Terminal chats go on")
-    assert not any("follows it" in machine.running[0].text for machine in lab.servers.values())
+    lab.teacher.type("/quit", "Terminal chats keep working as long as the servers on")
+    assert not any("has switched to it" in machine.running[0].text for machine in lab.servers.values())
 
 
 @further_take_over
@@ -153,7 +153,9 @@ def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_
     lab.write(lab.teacher)
     lab.first.power_off()
     lab.write(lab.chat(lab.second))
-    lab.start_teacher("--take-over", lab.second.address, *lab.joining[2:], on=lab.student).shows("no server follows")
+    lab.start_teacher("--take-over", lab.second.address, *lab.joining[2:], on=lab.student).shows(
+        "the servers won't switch over automatically"
+    )
     wait_until(lambda: lab.student.ask(f"{lab.student.address}:5560", "list"), "the new reference", SECONDS)
     move_servers(lab.student)
     lab.teacher.shows("You are in geral")
@@ -167,7 +169,7 @@ def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_
 
     old.end()
     replaced = lab.teacher
-    lab.start_teacher("--take-over", host).shows("no server follows")
+    lab.start_teacher("--take-over", host).shows("the servers won't switch over automatically")
     wait_until(lambda: lab.first.ask(f"{lab.first.address}:5560", "list"), "the old reference", SECONDS)
     move_servers(lab.first)
     replaced.shows(f"{lab.first.address} has replaced this machine")

@@ -107,7 +107,7 @@ class Journey:
             self.chat.end()
             self.chat = room.chat(room.first)
         for machine in room.servers.values() if self.arrangement in ("learners", "voters") else ():
-            machine.running[0].shows(f"The first machine is at {moved.address} now")
+            machine.running[0].shows(f"The first machine is now at {moved.address}")
 
     def machine_lost(self):
         room = self.room

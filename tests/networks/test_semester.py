@@ -92,7 +92,7 @@ def test_thirty_names_return_with_one_action_and_a_classmate_gets_nothing(room, 
 
 def _first_week(semester):
     semester.begin_week()
-    semester.terminal.type("", "Note down its code")
+    semester.terminal.type("", "Write down its code")
     semester.others_send("protect")
     for name, phone in semester.phones.items():
         semester.codes[name] = phone.enter(name).page.text_content(".chat-code")

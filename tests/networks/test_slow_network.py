@@ -56,8 +56,8 @@ def test_terminal_phone_and_client_chat(room, network):
     assert not assess(look.observations).has_fault, look.observations
     room.write_by_phone("bia", terminal)
 
-    assert "does not answer" not in terminal.text
-    assert "No server answers" not in terminal.text
+    assert "is not responding" not in terminal.text
+    assert "No server is responding" not in terminal.text
     room.check_history(room.first, room.first.address)
 
 

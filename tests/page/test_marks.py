@@ -115,7 +115,7 @@ def test_election_lens_gives_the_reason_of_a_handover_until_the_cure():
     run.cluster.without_proxy = {"s3"}
     run.wait(8)
     marks = drawn(events)
-    assert (marks["winner"], marks["unfit"]) == ("s2", ["s3 is unfit: it does not reach the proxy"])
+    assert (marks["winner"], marks["unfit"]) == ("s2", ["s3 is unfit: it cannot reach the proxy"])
     run.cluster.without_proxy = set()
     run.wait(7)
     assert drawn(events)["unfit"] == []

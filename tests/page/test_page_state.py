@@ -103,7 +103,7 @@ def test_page_shows_that_no_side_of_a_partition_has_a_majority():
 def test_journal_of_one_server_does_not_say_that_the_chat_has_stopped():
     events, _stage = scripted(3)
     page = folded([event for event in events if event.lane == "s3"])
-    assert page["headline"]["en"] == "It is not known whether the chat works. s3 is the coordinator."
+    assert page["headline"]["en"] == "The chat's status is unknown. s3 is the coordinator."
     assert (page["health"], page["quorum"]["together"]) == ("unknown", None)
 
 
@@ -126,9 +126,9 @@ def fault(code, target, time, source=""):
         ([fault("cut", name, 2.0, source="broker") for name in ("s1", "s2", "s3")], "only for coreto's own clients"),
         ([fault("cut", "broker", 2.0, source="clients")], "only for coreto's own clients"),
         ([fault("cut", "s1", 2.0, source="broker")], "the chat works: 3 of 3"),
-        ([fault("cut", "s3", 2.0, source="broker")], "the chat fails through the broker"),
-        ([fault("pause", "s3", 2.0)], "the chat waits"),
-        ([fault("cut", name, 2.0, source="s3") for name in ("s1", "s2")], "the chat waits"),
+        ([fault("cut", "s3", 2.0, source="broker")], "through the broker are failing"),
+        ([fault("pause", "s3", 2.0)], "the chat is on hold"),
+        ([fault("cut", name, 2.0, source="s3") for name in ("s1", "s2")], "the chat is on hold"),
         ([fault("kill", "s1", 2.0), fault("kill", "s2", 2.0)], "the chat has stopped: no quorum"),
         ([Explained(role="cluster", title="valid", verdict="valid", time=2.0)], "its cluster has stopped"),
     ],
@@ -141,20 +141,20 @@ def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, he
 @pytest.mark.parametrize(
     ("condition", "seen", "health", "headline"),
     [
-        ({}, {}, "healthy", "It survives the loss of any one of them. s3 is the coordinator."),
-        ({"cut_off": ["s1"]}, {}, "degraded", "One more failure can stop it. s3 is the coordinator. s1 is cut off."),
+        ({}, {}, "healthy", "It can survive losing any one of them. s3 is the coordinator."),
+        ({"cut_off": ["s1"]}, {}, "degraded", "One more failure could stop it. s3 is the coordinator. s1 is cut off."),
         (
             {"alive": ["s2", "s3"]},
             {},
             "degraded",
-            "One more failure stops it. s3 is the coordinator. s1 is not responding.",
+            "One more failure will stop it. s3 is the coordinator. s1 is not responding.",
         ),
         ({"reaches_proxy": False}, {}, "degraded", "The proxy is cut off from s1, s2, s3:"),
         ({}, {"listed": ("s1", "s3")}, "degraded", "The reference is cut off from s2:"),
-        ({}, {"has_proxy": False}, "degraded", "The proxy does not answer:"),
-        ({}, {"listed": None}, "degraded", "The reference does not answer:"),
-        ({}, {"broker": "silent"}, "unsent", "own clients. s3 is the coordinator. The broker does not answer."),
-        ({}, {"confirmation": None}, "unknown", "No majority of the servers has answered in time."),
+        ({}, {"has_proxy": False}, "degraded", "The proxy is not responding:"),
+        ({}, {"listed": None}, "degraded", "The reference is not responding:"),
+        ({}, {"broker": "silent"}, "unsent", "own clients. s3 is the coordinator. The broker is not responding."),
+        ({}, {"confirmation": None}, "unknown", "Too few servers responded in time to form a majority."),
     ],
 )
 def test_headline_tells_what_a_check_has_found_without_any_event(condition, seen, health, headline):
@@ -212,16 +212,21 @@ def test_check_replaces_what_events_have_implied():
 @pytest.mark.parametrize(
     ("condition", "seen", "later", "headline"),
     [
-        ({"cut_off": ["s2"]}, {}, [fault("pause", "s3", 6.0)], "The chat waits"),
+        ({"cut_off": ["s2"]}, {}, [fault("pause", "s3", 6.0)], "The chat is on hold"),
         ({"cut_off": ["s2"]}, {}, [fault("kill", "s1", 6.0)], "The chat has stopped"),
         ({"cut_off": ["s2"]}, {}, [fault("skew", "s1", 6.0)], "The chat works: 2 of 3"),
         ({}, {}, [fault("cut", "s2", 6.0, "s3")], "The chat works: 2 of 3"),
-        ({}, {}, [fault("kill", "broker", 6.0), fault("kill", "s3", 6.0)], "The chat waits"),
+        ({}, {}, [fault("kill", "broker", 6.0), fault("kill", "s3", 6.0)], "The chat is on hold"),
         ({}, {}, [ServerLost(role="broker", name="s3", reason="silence", time=6.0)], "The chat works: 3 of 3"),
-        ({}, {}, [fault("restart", "s3", 6.0), RoleStarted(role="cluster", name="s3", time=6.1)], "The chat waits"),
-        ({}, {"confirmation": None}, [fault("skew", "s1", 6.0)], "It is not known"),
+        (
+            {},
+            {},
+            [fault("restart", "s3", 6.0), RoleStarted(role="cluster", name="s3", time=6.1)],
+            "The chat is on hold",
+        ),
+        ({}, {"confirmation": None}, [fault("skew", "s1", 6.0)], "The chat's status is unknown"),
         ({}, {"broker": "stranded"}, [fault("skew", "s1", 6.0)], "The chat works only for"),
-        ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "The chat fails through the broker"),
+        ({}, {"broker": "refuses"}, [fault("skew", "s1", 6.0)], "Messages sent through the broker are failing"),
     ],
 )
 def test_headline_between_an_event_and_its_check_follows_from_the_last_check(condition, seen, later, headline):

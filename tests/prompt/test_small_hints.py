@@ -94,7 +94,7 @@ def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(s
             for line in ("/invite", "/invite server", "/page", "/kill s1", "/heal")
         ),
         ("/faults", "cannot read the journal"),
-        ("/up", "start it with `coreto up`"),
+        ("/up", "start the cluster with `coreto up`"),
     ],
 )
 def test_prompt_that_only_chats_names_the_true_reason_for_a_refusal(chat, line, cause):

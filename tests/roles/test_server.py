@@ -317,7 +317,7 @@ def test_server_whose_port_is_taken_at_the_new_address_of_its_computer_says_so(p
     with socket.create_server(("127.0.0.2", port)):
         server.send_command(encode_command(HostChanged("127.0.0.1", "127.0.0.2")))
         wait_until(ended.is_set, "it gives up")
-    assert f"The port of tcp://127.0.0.2:{port} is in use" in str(server.failure)
+    assert f"The port at tcp://127.0.0.2:{port} is in use" in str(server.failure)
 
 
 def test_server_whose_log_is_on_its_disk_does_not_start_on_a_stream(launch, make, tmp_path):

@@ -32,7 +32,7 @@ def test_newcomer_gets_a_snapshot_and_has_the_whole_history(tmp_path, context):
                     newest = client.write("history", channel="geral", limit=1, level="local")["messages"]
                 assert (oldest[0]["index"], oldest[0]["message"]) == (first["index"], "a primeira")
                 assert newest[0]["seq"] == MESSAGES + 1
-        assert late.errors().count("gets a snapshot from s1") == 1
+        assert late.errors().count("is getting a snapshot from s1") == 1
     with closing(sqlite3.connect(next((tmp_path / "late").rglob("server.db")))) as file:
         assert file.execute("SELECT name FROM sqlite_schema WHERE name LIKE '%staged%'").fetchall() == []
         assert file.execute("SELECT position FROM requests WHERE id = 'once'").fetchall() == [(first["index"],)]
@@ -49,4 +49,4 @@ def test_server_with_a_damaged_table_says_so_and_has_the_whole_history(tmp_path,
     with Cluster(tmp_path, *flags) as cluster, PlainClient(context, cluster.broker) as client:
         client.write("publish", user="ana", channel="prova", message="second")
         assert [row["message"] for row in client.write("history", channel="prova")["messages"]] == ["first", "second"]
-        wait_until(lambda: "s1 rebuilds its tables from its log" in cluster.errors(), "the notice")
+        wait_until(lambda: "s1 is rebuilding its tables from its log" in cluster.errors(), "the notice")

@@ -92,7 +92,7 @@ def survives(truth, failures):
 # Whether the chat works.
 
 
-@claim("The chat works: COUNT of COUNT NOUN (?:answer|are a majority)")
+@claim("The chat works: COUNT of COUNT NOUN (?:are responding|are a majority)")
 def _works(truth, _subject, count, total):
     return bool(truth.coordinator) and truth.is_stored is not False and counts_contact(truth, count, total)
 
@@ -108,24 +108,24 @@ def _works_for_own_clients(truth, _subject):
     return _broker_fails(truth) or (bool(truth.coordinator) and lacks_proxy)
 
 
-@claim("The chat fails through the broker")
+@claim("Messages sent through the broker are failing")
 def _broker_fails(truth, _subject=""):
     return bool(truth.coordinator) and (truth.is_stored is False or not truth.can_know)
 
 
-@claim("The chat works slowly")
+@claim("The chat works, but slowly")
 def _works_slowly(truth, _subject):
     return bool(truth.coordinator) and any(
         code in ("slow_disk", "delay", "reorder", "drop") for code, *_rest in truth.faults
     )
 
 
-@claim("The chat stalls")
+@claim("The chat is stalling")
 def _stalls(truth, _subject):
     return any(code == "slow_disk" for code, *_rest in truth.faults) and not truth.is_stored
 
 
-@claim("The chat waits")
+@claim("The chat is on hold")
 def _elects(truth, _subject=""):
     return not truth.coordinator and truth.largest_group(truth.voters & truth.statuses.keys()) >= truth.majority
 
@@ -140,7 +140,7 @@ def _has_stopped_here(truth, _subject):
     return lacks_majority_here(truth)
 
 
-@claim("It is not known whether the chat works")
+@claim("The chat's status is unknown")
 def _is_unknown(truth, _subject=""):
     return not truth.can_know or not truth.voters & truth.reachable
 
@@ -153,7 +153,7 @@ CONDITIONS = {
     "No majority": lacks_majority_here,
     "No broker": _broker_fails,
     "Broker cut off": _broker_fails,
-    "No answer": _is_unknown,
+    "No response": _is_unknown,
     "Checking": lambda truth: not truth.can_know,
     "No contact": lambda truth: not truth.is_running,
 }
@@ -174,13 +174,13 @@ def _coordinates_epoch(truth, _subject, name, number, owner):
     return (name, int(number), owner or name) == (truth.coordinator, truth.epoch, truth.coordinator)
 
 
-@claim("(?!Nobody)NAME coordinates\\.", "The coordinator is NAME\\.")
+@claim("NAME is the coordinator\\.", "The coordinator is NAME\\.")
 @claim("coordinator NAME", views="status line")
 def _coordinates(truth, _subject, name):
     return name == truth.coordinator
 
 
-@claim("Nobody coordinates", "There is no coordinator now")
+@claim("There is no coordinator(?: now)?\\.")
 def _has_no_coordinator(truth, _subject):
     return not truth.coordinator
 
@@ -193,12 +193,12 @@ def _claims_to_coordinate(truth, subject):
 # The counts.
 
 
-@claim(r"It survives the loss of any (one|\d+) of them")
+@claim(r"It can survive losing any (one|\d+) of them")
 def _has_spares(truth, _subject, count):
     return survives(truth, 1 if count == "one" else int(count))
 
 
-@claim("One (?:more )?failure stops it")
+@claim("One (?:more )?failure will stop it")
 def _has_no_spare(truth, _subject):
     return len(truth.close) <= truth.majority
 
@@ -208,7 +208,7 @@ def _is_majority(truth, _subject, majority, total):
     return (int(majority), int(total)) == (truth.majority, len(truth.voters))
 
 
-@claim("A majority is \\d+ of COUNT NOUN, but the largest group in contact has COUNT")
+@claim("A majority is \\d+ of COUNT NOUN, but the largest connected group has COUNT")
 def _is_largest_group(truth, _subject, total, count):
     return counts_contact(truth, count, total)
 
@@ -218,7 +218,7 @@ def _are_in_contact(truth, _subject, count, total):
     return counts_contact(truth, count, total)
 
 
-@claim("COUNT of COUNT NOUN are alive now", "COUNT/COUNT alive")
+@claim("COUNT of COUNT NOUN are alive", "COUNT/COUNT alive")
 def _are_alive(truth, _subject, count, total):
     is_count_right = int(count) == len(truth.voters & truth.statuses.keys()) or not truth.can_know
     return int(total) == len(truth.voters) and is_count_right

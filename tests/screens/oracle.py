@@ -7,7 +7,7 @@ from tests.screens import claims
 
 WINDOW_SECONDS = 5.0
 """A statement must have been true at some moment of this time before it was read."""
-SUMMARY = re.compile(r"(The chat|It is not known whether the chat) .*")
+SUMMARY = re.compile(r"(The chat|The chat's status|Messages sent through the broker) .*")
 
 
 class Statement(NamedTuple):

@@ -104,8 +104,8 @@ def test_steps_that_were_undone_are_not_in_the_journal(tmp_path):
 @pytest.mark.parametrize(
     ("text", "status", "said"),
     [
-        ("", 2, "a script begins with `stage`"),
-        ("run 1\n", 2, "Line 1 of the script: A script begins with `stage`"),
+        ("", 2, "a script must begin with `stage`"),
+        ("run 1\n", 2, "Line 1 of the script: A script must begin with `stage`"),
         ("stage 3\ncrash s9\n", 2, "Line 2 of the script"),
         ("stage 3\nexplode\n", 2, "no command `explode`"),
         ("stage 3\npropose s1 'x\n", 2, "a quote is not closed"),

@@ -119,7 +119,7 @@ def test_games_that_take_turns_get_the_boards_that_they_get_alone():
         ("pizza-twice", ("restart s1",), "The move `restart s1` is not possible now."),
         ("pizza-twice", ("run 10000",), "The move `run 10000` is not possible now."),
         ("pizza-twice", (*puzzles()["pizza-twice"].solution, "wait"), "This puzzle is solved."),
-        ("majority-of-one", ("cut s1 s2", "heal s1 s2") * MOVES_MAX, f"A puzzle allows {MOVES_MAX} moves."),
+        ("majority-of-one", ("cut s1 s2", "heal s1 s2") * MOVES_MAX, f"A puzzle is limited to {MOVES_MAX} moves."),
     ],
 )
 def test_impossible_move_is_answered_with_its_reason(name, moves, error):

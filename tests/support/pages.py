@@ -80,7 +80,7 @@ def shown_cluster(*arguments: str) -> Iterator[ShownCluster]:
         kill_timer.cancel()
         drain = threading.Thread(target=program.stderr.read)
         drain.start()
-        match = re.search(r"(tcp://\S+); data is deleted at the end, from (\S+)\.\n.*?(http://\S+)", output, re.DOTALL)
+        match = re.search(r"(tcp://\S+); data is deleted on exit from (\S+)\.\n.*?(http://\S+)", output, re.DOTALL)
         assert match, output
         try:
             yield ShownCluster(match[3], match[1], Path(match[2]), program.pid)

@@ -225,7 +225,7 @@ def test_join_code_does_not_give_the_right_to_change_members(lesson):
 def test_publishing_without_the_join_code_is_refused(lesson):
     proxy = lesson.cluster.base_port + ports.XSUB
     finished = run("pub", "--lang", "en", "--proxy", f"tcp://127.0.0.1:{proxy}", "geral", "forged")
-    assert "requires the key of its cluster" in finished.stderr
+    assert "requires the cluster key" in finished.stderr
 
 
 @WITH_A_KEY

@@ -69,8 +69,8 @@ def test_damaged_row_is_replaced_by_a_copy_from_another_server(stored, tmp_path,
     damage_row(folder)
     cluster.begin()
     cluster.wait_ready()
-    wait_until(lambda: "The log of s1 is complete again." in cluster.errors(), "the log is mended")
-    assert "The log of s1 is damaged" in cluster.errors()
+    wait_until(lambda: "s1's log is complete again." in cluster.errors(), "the log is mended")
+    assert "s1's log is damaged" in cluster.errors()
     assert cluster.end() == 0
     assert SECRET.encode() in (folder / "server.db").read_bytes()
     assert "Traceback" not in cluster.errors()

@@ -29,9 +29,9 @@ pytestmark = pytest.mark.processes
 
 STATES = {
     "healthy": ("", "^The chat works: 3 of 3"),
-    "no reference": ("reference", "The reference does not answer"),
-    "no broker": ("broker", "The broker does not answer"),
-    "no proxy": ("proxy", "The proxy does not answer"),
+    "no reference": ("reference", "The reference is not responding"),
+    "no broker": ("broker", "The broker is not responding"),
+    "no proxy": ("proxy", "The proxy is not responding"),
     "no majority": ("s2,s3", "no quorum"),
     "all down": ("s1,s2,s3,reference,broker,proxy", "No server is running here"),
     "a write waiting": ("s1,s2,s3", "No server is running here"),

@@ -156,7 +156,7 @@ def test_exit_status_shows_whether_a_cluster_is_healthy(cluster):
     paused = run("status", "--lang", "en", "--data", folder)
     run("exec", "--data", folder, "resume s1")
     assert paused.returncode == 1
-    assert paused.stdout.startswith("The chat works: 2 of 3 servers are a majority. One more failure stops it.")
+    assert paused.stdout.startswith("The chat works: 2 of 3 servers are a majority. One more failure will stop it.")
     assert re.search(r"s1 +voter +paused", paused.stdout)
 
 

@@ -31,7 +31,7 @@ def test_cluster_with_few_files_refuses_new_connections_and_serves_the_existing_
         for _ in range(256):
             with suppress(OSError):
                 crowd.enter_context(attacks.greet(cluster.base_port, b"DEALER"))
-            if "refuses new connections" in cluster.errors():
+            if "is refusing new connections" in cluster.errors():
                 break
             assert attacks.use_of(cluster.pid).files < 256, "connections have taken the last file"
         wait_until(lambda: "ulimit -n" in cluster.errors(), "the cluster prints the remedy")
@@ -68,7 +68,7 @@ def test_reference_and_servers_can_be_reached_while_clients_have_filled_the_brok
         for _ in range(512):
             with suppress(OSError):
                 crowd.enter_context(attacks.greet(cluster.base_port, b"DEALER"))
-            if "refuses new connections" in cluster.errors():
+            if "is refusing new connections" in cluster.errors():
                 break
         wait_until(lambda: "ulimit -n" in cluster.errors(), "the cluster prints the remedy")
         for offset, service in ((5, "list"), (46, "status"), (47, "status"), (48, "status")):

@@ -71,4 +71,4 @@ def test_ports_of_the_cluster_that_a_window_joins_do_not_move_the_window(tmp_pat
 
 def test_ephemeral_cluster_says_that_its_data_is_deleted():
     said = run("up", "--ephemeral", "--servers", "1", "--base-port", str(free_base_port()), commands="/quit").stderr
-    assert ("data is deleted at the end" in said, "is kept" in said) == (True, False)
+    assert ("data is deleted on exit" in said, "is kept" in said) == (True, False)

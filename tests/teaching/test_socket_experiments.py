@@ -86,13 +86,13 @@ def test_move_in_other_letters_keeps_only_the_case_of_its_text():
 @pytest.mark.parametrize(
     ("old", "new", "cause"),
     [
-        ("ana s1", "eva s1", "line 5: a move is like"),
+        ("ana s1", "eva s1", "line 5: a move must look like"),
         ("Oi", "o" * 31, "line 5: .* up to 30 characters"),
         ("Oi", "Oi\nleave ana", "line 6: .* only one of these"),
         ("Oi", "Oi\nrequest ana broker x", "line 6: .* only one of these"),
         ("Oi", "Oi" + "\nreply s1" * 30, "line 35: .* at most 30 moves"),
         ("got s1 1", "stored", "line 8: .* check counts"),
-        ("request ana s1 Oi", "", "line 10: .* need a block `sandbox`"),
+        ("request ana s1 Oi", "", "line 10: .* need a `sandbox`"),
     ],
     ids=["name", "text", "mixed", "targets", "many", "fact", "empty"],
 )

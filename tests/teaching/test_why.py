@@ -167,7 +167,7 @@ def test_restarted_role_is_not_reported_as_down(story):
 
 def test_running_role_without_events_has_no_explanation(story):
     sentence, chain = why_down(story.killed, "proxy", "running")
-    assert "records no failure" in sentence
+    assert "has no record of this program failing" in sentence
     assert chain == []
 
 
@@ -262,7 +262,7 @@ ELECTED = happened(1, RoleChanged(role="server", name="s3", state="coordinator",
 def test_confirmed_coordinator_keeps_its_election_if_the_journal_already_has_the_next():
     successor = happened(9, RoleChanged(role="server", name="s2", state="coordinator", epoch=2, reason="established"))
     assert why_confirmed_coordinator([ELECTED, successor], "s3", 1) == why_coordinator([ELECTED])
-    assert why_confirmed_coordinator([successor], "s3", 1)[0].endswith("does not have its election.")
+    assert why_confirmed_coordinator([successor], "s3", 1)[0].endswith("Its election is not in this machine's journal.")
 
 
 def test_no_server_is_coordinator_right_after_the_coordinator_was_killed():
@@ -294,7 +294,7 @@ def test_explanation_of_an_entry_in_a_nats_stream_says_that_only_nats_knows_wher
     read = Received(role="server", lane="s1", time=2.0, peer=STREAM, kind="append", first=7, last=7, epoch=2)
     words = [words for _event, words in why_order([sent, read], 7)[1]]
     assert "only NATS knows" in words[0]
-    assert words[1] == "s1 reads the entry in the stream: NATS has stored it"
+    assert words[1] == "s1 reads the entry from the stream: NATS has stored it"
 
 
 @pytest.mark.parametrize("step", ["waits", "waits_longer"])

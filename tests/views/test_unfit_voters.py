@@ -21,7 +21,7 @@ from coreto.views.why_briefly import election_briefly, steps_briefly
 from tests.support.observations import observed
 
 SLOW_S3 = {"s3": {"cause": "disk", "seconds": 0.6124, "best_seconds": 0.003}}
-REASON = "its disk is slow (612 ms a write, 3 ms elsewhere)."
+REASON = "its disk is slow (612 ms/write, 3 ms elsewhere)."
 
 
 def ranked_view(**told):
@@ -36,11 +36,11 @@ def ranked_view(**told):
     ("told", "words", "is_problem"),
     [
         ({"coordinator": "s2", "handicaps": SLOW_S3}, f"s3 has a higher rank, but {REASON}", True),
-        ({"handicaps": SLOW_S3}, f"s3 still coordinates, but {REASON}", True),
-        ({"handicaps": SLOW_S3}, "The chat works slowly.", True),
-        ({"handicaps": {"s1": {"cause": "majority"}}}, "s1 is unfit: it does not reach a majority.", True),
+        ({"handicaps": SLOW_S3}, f"s3 is still the coordinator, but {REASON}", True),
+        ({"handicaps": SLOW_S3}, "The chat works, but slowly.", True),
+        ({"handicaps": {"s1": {"cause": "majority"}}}, "s1 is unfit: it cannot reach a majority.", True),
         ({"coordinator": "s2", "handover_delay": 20.0}, "s3 has a higher rank, and takes over after 20 s", False),
-        ({"coordinator": "s2", "preempt": False}, "s3 has a higher rank, but handovers are switched off.", False),
+        ({"coordinator": "s2", "preempt": False}, "s3 has a higher rank, but handovers are turned off.", False),
         ({"handicaps": {"s3": 7}}, "The chat works: 3 of 3", False),
     ],
 )
@@ -112,8 +112,8 @@ def test_journal_of_version_6_explains_a_handover_by_its_measurement(journal):
     steps = [text for _event, text in election_briefly(chain)]
     assert header.version == 6
     assert steps[:2] == [
-        "s3 is unfit: its disk is slow (470 ms a write, 15 ms elsewhere)",
-        "s3 offers its role to s2, the highest rank that is ready",
+        "s3 is unfit: its disk is slow (470 ms/write, 15 ms elsewhere)",
+        "s3 offers its role to s2, the highest-ranked server that is ready",
     ]
     assert steps[-1] == "s2 is the coordinator in epoch 2.s2"
 
@@ -131,5 +131,5 @@ def test_election_that_passes_over_a_higher_rank_does_not_deny_that_rank():
     ]
     assert [text for _event, text in steps_briefly(events)] == [
         "s2 is unfit, and withdraws in favour of s1",
-        "s1 runs for coordinator: it is the highest rank that is fit (unfit: s2)",
+        "s1 runs for coordinator: it is the highest-ranked fit server (unfit: s2)",
     ]

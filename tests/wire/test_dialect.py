@@ -175,7 +175,7 @@ def test_dialect_is_none_if_all_formats_are_the_default():
         ("[requests.keys]\nnome = 5\n", "2: requests.keys.nome: write text in quotes here, not 5"),
         ("[requests]\nkeys = { user = 'apelido' }\n", 'swapped: write apelido = "user"'),
         ("[replies]\nstatus = { ok = 'OK' }\n", 'swapped: write OK = "ok"'),
-        ("[publications]\nkeys = { mesage = 'texto' }\n", "2: .*no 'mesage' here"),
+        ("[publications]\nkeys = { mesage = 'texto' }\n", "2: .*not use 'mesage' here"),
         (None, "histories"),
     ],
 )

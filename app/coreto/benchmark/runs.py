@@ -302,7 +302,7 @@ def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
         error_text = (folder / "said").read_text("utf-8", "replace").strip()
         raise StartError(
             _(
-                "The cluster for the measurement did not start: {said}",
+                "The benchmark cluster did not start: {said}",
                 said=error_text or _("The program gave no reason."),
             )
         )

@@ -70,7 +70,7 @@ def _address(text: str, *, any_port: bool) -> str:
     """Check an address. If `any_port` is true, the port may be `*`: the system then chooses one."""
     match = _ADDRESS.fullmatch(text)
     if match is None or not _HOST.fullmatch(match[1]) or not _is_port(match[2], any_port=any_port):
-        raise ArgumentTypeError(_("I can't read '{text}' as an address: write tcp://HOST:PORT", text=text))
+        raise ArgumentTypeError(_("I can't read '{text}' as an address: use tcp://HOST:PORT", text=text))
     return text
 
 
@@ -121,7 +121,7 @@ def seconds(text: str) -> float:
     value = _finite_float(text)
     if value is None or not 0 < value <= SECONDS_MAX:
         raise ArgumentTypeError(
-            _("write a number above 0, up to {limit}, not '{text}'", text=text, limit=int(SECONDS_MAX))
+            _("expected a number above 0 and at most {limit}, not '{text}'", text=text, limit=int(SECONDS_MAX))
         )
     return value
 
@@ -131,7 +131,7 @@ def rate(text: str) -> float:
     value = _finite_float(text)
     if value is None or not 0 < value <= RATE_MAX:
         raise ArgumentTypeError(
-            _("write a number above 0, up to {limit}, not '{text}'", text=text, limit=int(RATE_MAX))
+            _("expected a number above 0 and at most {limit}, not '{text}'", text=text, limit=int(RATE_MAX))
         )
     return value
 
@@ -172,7 +172,7 @@ def interface(text: str) -> str:
 def folder(text: str) -> str:
     """Reject an empty string as the path of a folder."""
     if not text:
-        raise ArgumentTypeError(_("the value is empty: write the name of a folder"))
+        raise ArgumentTypeError(_("the value is empty: give a folder name"))
     return text
 
 
@@ -189,7 +189,7 @@ def teacher_code(text: str) -> ClusterKey:
     try:
         return join_code(text)
     except ArgumentTypeError:
-        raise ArgumentTypeError(_("this is not a teacher's code: copy the whole line of /invite teacher")) from None
+        raise ArgumentTypeError(_("this is not a teacher's code: copy the whole line from /invite teacher")) from None
 
 
 def topic(text: str) -> str:
@@ -239,7 +239,7 @@ def nats_addresses(text: str) -> tuple[str, ...]:
     except UnreadableError as error:
         raise ArgumentTypeError(f"{text}: {error}") from None
     except (OSError, ValueError):
-        error_text = _("write nats://HOST:PORT, or the name of a file with addresses in this form")
+        error_text = _("use nats://HOST:PORT, or the name of a file with addresses in this form")
         raise ArgumentTypeError(error_text) from None
 
 

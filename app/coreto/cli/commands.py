@@ -98,10 +98,10 @@ SETUP = N_("cluster and data")
 NETWORK = N_("addresses")
 CONNECTION = N_("how to reach the cluster")
 ACCESS = N_("access control")
-COMPATIBILITY = N_("programs that others wrote")
+COMPATIBILITY = N_("third-party programs")
 AT_THE_PROMPT = N_("chat prompt")
 OUTPUT = N_("output")
-SELECTION = N_("which events")
+SELECTION = N_("event filters")
 CAPTURES = N_("network captures")
 GRADING = N_("what is checked")
 RUNNING = N_("how the programs run")
@@ -113,26 +113,26 @@ PAGE_HOST = value(
     "--page-host",
     "NAME",
     types.host,
-    N_("another host name under which browsers reach the page, such as that of a reverse proxy"),
+    N_("an additional host name for the web interface, such as a reverse proxy's"),
     action="append",
 )
 LANG = Flag("--lang", N_("language of messages and help"), {"choices": LANGUAGES})
 """Every command has this flag."""
 JSON = switch("--json", N_("print data as JSON"))
 JSON_LINES = switch("--json", N_("one JSON line for each result, message and error"))
-DATA = value("--data", "FOLDER", types.folder, N_("data folder of the cluster"))
+DATA = value("--data", "FOLDER", types.folder, N_("the cluster's data folder"))
 BASE_PORT = value(
     "--base-port",
     "PORT",
     types.base_port,
-    N_("first of the ports that the cluster uses (default: 5555)"),
+    N_("first port in the cluster's range (default: 5555)"),
     default=5555,
 )
 HOST = value(
     "--host",
     "HOST",
     types.host,
-    N_("machine where the other programs of the cluster run, on their usual ports (default: 127.0.0.1)"),
+    N_("machine that runs the cluster's other programs, on their usual ports (default: 127.0.0.1)"),
     default="127.0.0.1",
 )
 CLUSTER_LOCATION = (HOST, BASE_PORT, DATA)
@@ -156,7 +156,7 @@ TIMESTAMP = value(
     default="float",
 )
 SERVERS = value("--servers", "N", types.servers, N_("number of servers, from 1 to 9 (default: 3)"), default=3)
-PROCESSES = switch("--processes", N_("run each program of the cluster as a separate process"))
+PROCESSES = switch("--processes", N_("run each of the cluster's programs as a separate process"))
 LOG = value(
     "--log",
     "PLACE",
@@ -212,7 +212,9 @@ PLAIN = switch("--plain", N_("read and print line by line, without completion or
 SERVER = value("server", "NAME", None, N_("name or rank of the server"))
 NO_KEY = command_line_switch(
     "--no-key",
-    N_("use no cluster key: every program that reaches this one can disrupt the cluster; for a network of containers"),
+    N_(
+        "disable the cluster key, so any program that can connect can disrupt the cluster; meant for container networks"
+    ),
 )
 KEY = (JOIN, NO_KEY, value("--key-folder", None, None, argparse.SUPPRESS))
 """`--key-folder` is for a parent process that passes the key to its children."""
@@ -233,7 +235,7 @@ _RECORDING = (*CHILD_PROCESS_FLAGS, *under(OUTPUT, JOURNAL, OLDER_FORMS))
 ROLE_COMMANDS = (
     Command("reference", N_("run the reference, which assigns ranks and keeps the list of live servers"),
             _RUN_ROLE, (
-        value("--data", "FOLDER", types.folder, N_("data folder of the reference")), CLUSTER,
+        value("--data", "FOLDER", types.folder, N_("the reference's data folder")), CLUSTER,
         *under(NETWORK, bind("--bind", N_("address for servers and administrators (default ports: 5560 and 5559)")),
                *_OWN_ADDRESS),
         *under(ACCESS, CLIENT_RATE, *KEY), *under(COMPATIBILITY, *DIALECT), *_RECORDING,
@@ -268,8 +270,8 @@ ROLE_COMMANDS = (
     )),
     Command("server", N_("run one server"), _RUN_ROLE, (
         *under(SETUP,
-            value("--name", "NAME", types.name, N_("name of the server (default: the name of this machine)")),
-            value("--data", "FOLDER", types.folder, N_("data folder of the server")),
+            value("--name", "NAME", types.name, N_("server name (default: this machine's name)")),
+            value("--data", "FOLDER", types.folder, N_("the server's data folder")),
             value("--genesis", "N", types.servers,
                   N_("in an empty folder: form a new cluster of N servers, all started with this option"), default=0),
             value("--log", "PLACE", types.nats_addresses,
@@ -313,15 +315,15 @@ CLIENT_COMMANDS = (
         *under(AT_THE_PROMPT, *USER_AND_CHANNEL, SCRIPT, PLAIN, JSON_LINES),
         *under(CONNECTION, *CLUSTER_LOCATION, BROKER, PROXY_SUB, REFERENCE, TIMESTAMP),
     )),
-    Command("bot", N_("let bots chat in a running cluster"), "clients.chat_and_bot:run_bot", (
+    Command("bot", N_("start chat bots in a running cluster"), "clients.chat_and_bot:run_bot", (
         value("--count", "N", types.positive, N_("number of bots (default: 1)"), default=1),
-        value("--prefix", "NAME", types.name, N_("what comes before the number in a bot's name (default: bot)"),
+        value("--prefix", "NAME", types.name, N_("prefix for the bots' names (default: bot)"),
               default="bot"),
         value("--rate", "R", types.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
         value("--messages", "N", types.messages, N_("stop after this many messages from each bot")),
         switch("--json", N_("print a JSON line for each bot that fails, and a summary line at the end")),
         *under(CONNECTION, *CLUSTER_LOCATION, BROKER,
-               switch("--direct", N_("send to the coordinator itself, even while the broker works")), TIMESTAMP),
+               switch("--direct", N_("send directly to the coordinator, even when the broker is up")), TIMESTAMP),
     )),
     Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "clients.pubsub:run_pub", (
         value("topic", "TOPIC", types.topic, N_("a channel, or a user")),
@@ -345,9 +347,9 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:r
     Command("show", N_("show the state of one server, or of the reference"), "", (
         value("server", "NAME", None, N_("name or rank of a server, or `reference`")),
     )),
-    Command("poll-clock", N_("read the clock of one server or of all"), "", (_ONE_OR_ALL_SERVERS,)),
-    Command("election", N_("ask one server or all to hold an election"), "", (_ONE_OR_ALL_SERVERS,)),
-    Command("set-clock", N_("set the clock of one server"), "", (
+    Command("poll-clock", N_("read one server's clock, or all of them"), "", (_ONE_OR_ALL_SERVERS,)),
+    Command("election", N_("ask one or all servers to hold an election"), "", (_ONE_OR_ALL_SERVERS,)),
+    Command("set-clock", N_("set one server's clock"), "", (
         value("--server", "NAME", None, N_("name or rank of the server"), required=True),
         value("--time", "TIME", types.moment, N_("HH:MM:SS, date and time, seconds since 1970, or `now`"),
               required=True),
@@ -371,7 +373,7 @@ _OFFLINE_FLAGS = (
         "--data",
         "FOLDER",
         types.folder,
-        N_("the folder of the cluster, or of one server that runs on its own"),
+        N_("folder of the cluster, or of a standalone server"),
     ),
     JSON,
 )
@@ -384,15 +386,15 @@ DATA_COMMANDS = (
         "operate.backup_and_recovery:run_data", (
         value("target", "TARGET", None, N_("folder to create")), *_OFFLINE_FLAGS,
     )),
-    Command("restore", N_("make a new cluster from a backup"), "operate.backup_and_recovery:run_data", (
-        value("source", "SOURCE", None, N_("folder that `coreto backup` made")), _NEW_CLUSTER, *_OFFLINE_FLAGS,
+    Command("restore", N_("create a new cluster from a backup"), "operate.backup_and_recovery:run_data", (
+        value("source", "SOURCE", None, N_("folder created by `coreto backup`")), _NEW_CLUSTER, *_OFFLINE_FLAGS,
     )),
     Command("reset", N_("wipe the data of a stopped cluster, or only of some servers"),
         "operate.backup_and_recovery:run_data", (
         value("names", "NAME", types.name, N_("servers to wipe, or `reference` (default: everything)"), nargs="*"),
         _YES, *_OFFLINE_FLAGS,
     )),
-    Command("recover", N_("make a new cluster from one server, when no majority is left"),
+    Command("recover", N_("create a new cluster from one server, when no majority is left"),
         "operate.backup_and_recovery:run_data", (
         _NEW_CLUSTER,
         value("--from", "NAME", types.name, N_("server whose data to use (default: the one with the newest log)"),
@@ -401,13 +403,13 @@ DATA_COMMANDS = (
     )),
     Command("erase", N_("erase messages from every file of a stopped cluster"), "operate.erase:run_erase", (
         value("words", "WORDS", None, N_("erase the messages and topics that contain these words"), nargs="?"),
-        value("--entry", "N", types.messages, N_("erase the message at this index of the log"), dest="erased_entry"),
-        value("--user", "NAME", types.name, N_("erase all messages and topics of this user"), dest="erased_user"),
+        value("--entry", "N", types.messages, N_("erase the message at this log index"), dest="erased_entry"),
+        value("--user", "NAME", types.name, N_("erase all of this user's messages and topics"), dest="erased_user"),
         _YES, *_OFFLINE_FLAGS,
     )),
     Command("move-log", N_("move the log of a stopped cluster to NATS JetStream, or back"),
         "operate.backup_and_recovery:run_data", (
-        Flag("--to", N_("`disk` for the disks of the servers, or a value that `coreto up --log` accepts"),
+        Flag("--to", N_("`disk` for the servers' own disks, or a value that `coreto up --log` accepts"),
              {"metavar": "PLACE", "type": types.new_storage, "required": True}),
         *_OFFLINE_FLAGS,
     )),
@@ -433,9 +435,9 @@ RUNNING_COMMANDS = (
     )),
     Command("exec", N_("run one prompt command in a running cluster"),
         "operate.control:run_exec", (*_PROMPT_LINE, DATA, JSON)),
-    Command("watch", N_("run a prompt command again and again"), "operate.control:run_watch", (
+    Command("watch", N_("run a prompt command repeatedly"), "operate.control:run_watch", (
         *_PROMPT_LINE,
-        value("--interval", "S", types.seconds, N_("seconds between two runs (default: 2)"), default=2.0),
+        value("--interval", "S", types.seconds, N_("seconds between runs (default: 2)"), default=2.0),
         value("--count", "N", types.positive, N_("stop after this many runs")),
         DATA, JSON,
     )),
@@ -448,7 +450,7 @@ RUNNING_COMMANDS = (
         "launch.role_options:run_key", (DATA, JSON)),
 )  # fmt: skip
 
-BENCH = Command("bench", N_("measure a cluster, and check its answers"), "clients.bench:run_bench", (
+BENCH = Command("bench", N_("benchmark a cluster and verify its replies"), "clients.bench:run_bench", (
     value("work", "WORK", None, ", ".join(WORKLOADS), choices=(*WORKLOADS, LOAD)),
     *under(N_("workload"),
         value("--clients", "LIST", types.counts,
@@ -473,9 +475,9 @@ BENCH = Command("bench", N_("measure a cluster, and check its answers"), "client
         value("--seconds", "S", types.seconds, N_("length of each run in seconds (default: 3)"), default=3.0),
         value("--warmup", "S", types.seconds,
               N_("seconds of warm-up before each run, not included in the results (default: 1)"), default=1.0)),
-    *under(N_("the measured cluster"),
+    *under(N_("cluster under test"),
         SERVERS, PROCESSES,
-        value("--data", "FOLDER", types.folder, N_("folder for the files of the measured cluster")),
+        value("--data", "FOLDER", types.folder, N_("data folder for the cluster under test")),
         value("--host", "HOST", types.host,
               N_("measure the cluster that is running on this host, instead of a new one")),
         BASE_PORT, BROKER, PROXY_SUB),
@@ -540,19 +542,19 @@ _PICTURE = (
 JOURNAL_COMMANDS = (
     Command("tap", N_("decode the traffic of any ZeroMQ system, and report likely bugs"), "tools.tap:run_tap", (
         value("place", "FOLDER|FILE", None, N_("a project with a compose file, or a capture (pcap or pcapng)")),
-        value("more", "FILE", None, N_("the further files of a capture in several parts"), nargs="*"),
+        value("more", "FILE", None, N_("the remaining files of a multi-part capture"), nargs="*"),
         *under(CAPTURES, *_CAPTURE),
         *under(N_("Compose projects"),
             value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
-            value("--profile", "NAME", None, N_("for a project: also start the services of this profile"),
+            value("--profile", "NAME", None, N_("for a project: also start the services in this profile"),
                   action="append"),
             switch("--publish", N_("for a project: open its ports on 127.0.0.1")),
             value("--seconds", "S", types.seconds, N_("for a project: run this long without a prompt, and summarise")),
             value("--time-limit", "S", types.seconds,
                   N_("for a project: stop it after this many seconds (default: 7200)"), default=7200.0),
-            value("--memory", "MIB", types.memory, N_("for a project: memory of each container (default: 1024)"),
+            value("--memory", "MIB", types.memory, N_("for a project: memory per container (default: 1024)"),
                   default=1024),
-            switch("--no-page", N_("for a project: offer no page in the browser"))),
+            switch("--no-page", N_("for a project: do not serve the web interface"))),
         *under(OUTPUT, JSON, JOURNAL, PLAIN),
     )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
@@ -560,7 +562,7 @@ JOURNAL_COMMANDS = (
         *_EVENT_SELECTION,
         *under(OUTPUT,
             value("--most", "N", types.positive,
-                  N_("maximum number of events to draw; those of an election are always drawn (default: 100)")),
+                  N_("maximum number of events to draw; election events are always drawn (default: 100)")),
             switch("--by-the-book", N_("show Lamport clocks as in textbooks (receiving a message also adds 1), instead "
                                        "of the values in the messages")),
             *_PICTURE),
@@ -585,13 +587,13 @@ JOURNAL_COMMANDS = (
 LAB_COMMANDS = (
     Command("learn", N_("list or open lessons and failure scenarios"), "teaching.learn:run_learn", (
         value("step", "STEP", None,
-              N_("a name from the list, or the file of a teacher's own lesson or exercise (default: show the list)"),
+              N_("a name from the list, or a teacher's own lesson or exercise file (default: show the list)"),
               nargs="?"),
         DATA, JSON,
     )),
     Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "",
             (JSON, OLDER_FORMS), (
-        Command("list", N_("list the scenarios that come with the program"), "teaching.scenario:run_list"),
+        Command("list", N_("list the built-in scenarios"), "teaching.scenario:run_list"),
         Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "teaching.scenario:run_run", (
             value("scenario", "NAME|FILE", None, N_("name from `coreto scenario list`, or a file (format: "
                                                     "docs/en/scenarios.md)")),
@@ -603,20 +605,20 @@ LAB_COMMANDS = (
             value("scenario", "FILE", None, N_("scenario file")),
         )),
     )),
-    Command("tour", N_("show in two to three minutes what the program does"), "teaching.tour:run_tour", (
+    Command("tour", N_("take a two-to-three-minute tour of the program"), "teaching.tour:run_tour", (
         switch("--fast", N_("run without pauses between the steps")),
         value("--out", "FOLDER", None, N_("folder for the files that the tour writes (default: coreto-tour)")),
         switch("--json", N_("print only the verdict, as JSON")),
         REPORTS_TO_PARENT,
     )),
-    Command("guide", N_("read the manual and the plans of the lessons offline"),
+    Command("guide", N_("read the manual and lesson plans offline"),
             "about.guide:run_guide", (
         value("name", "NAME", None, N_("name of the chapter (default: list them all)"), nargs="?"),
-        switch("--sheet", N_("print only the questions of a lesson, as a sheet for students")),
+        switch("--sheet", N_("print only a lesson's questions, as a sheet for students")),
         value("--save", "FOLDER", None, N_("write all chapters and question sheets to this new folder")),
         JSON,
     )),
-    Command("play", N_("step through a scripted case of replication"), "teaching.play:run_play", (
+    Command("play", N_("step through a scripted replication example"), "teaching.play:run_play", (
         value("lesson", "NAME|FILE", None,
               N_("name of the script, or a file of your own (default: list the scripts)"), nargs="?"),
         switch("--to-the-end", N_("play every step without asking; exit status 1 if a check or an invariant fails")),
@@ -628,25 +630,26 @@ LAB_COMMANDS = (
 )  # fmt: skip
 
 _SEED = value("--seed", "N", types.natural, N_("random seed for test data (default: 1)"), default=1)
-_MEMORY = value(
-    "--memory", "MIB", types.messages, N_("memory that a program may use, in MiB (default: 512)"), default=512
-)
+_MEMORY = value("--memory", "MIB", types.messages, N_("memory limit per program, in MiB (default: 512)"), default=512)
 _REPORTS = (
     value("--junit", "FILE", None, N_("also write the results as JUnit XML")),
     value("--html", "FILE", None, N_("also write an HTML page with a picture of each failure")),
     value(
-        "--weights", "FILE", None, N_("file with the points for each rule (C6 = 2), or `course` for the marking sheet")
+        "--weights",
+        "FILE",
+        None,
+        N_("file with the points for each rule (C6 = 2), or `course` for the course's rubric"),
     ),
 )
 EDITION = (
     value("--edition", "YEAR|FILE", None, N_("the edition of the assignment: 2025, 2026, or a file of your own")),
-    value("--part", "N", types.positive, N_("judge only what is due up to this part of the assignment")),
+    value("--part", "N", types.positive, N_("check only the requirements up to this part of the assignment")),
 )
 _PATIENCE = value(
     "--patience",
     "FACTOR",
     types.seconds,
-    N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"),
+    N_("multiply the startup, heartbeat and election timeouts by this (default: 1)"),
     default=1.0,
 )
 _GRADESCOPE = value("--gradescope", "FILE", None, N_("also write the results for Gradescope"))
@@ -662,8 +665,8 @@ _SYSTEM_CHECK_FLAGS = (
     *under(GRADING, *EDITION,
            value("--members", "N|FILE", None, N_("students per group, or a file with lines such as: g1 = 3"))),
     *under(RUNNING,
-        value("--profile", "LIST", types.words, N_("also start the services of these Compose profiles"), default=()),
-        value("--build-seconds", "SECONDS", types.seconds, N_("time to build a group's images (default: 900)"),
+        value("--profile", "LIST", types.words, N_("also start the services in these Compose profiles"), default=()),
+        value("--build-seconds", "SECONDS", types.seconds, N_("time limit to build a group's images (default: 900)"),
               default=900.0),
         _MEMORY),
     *under(REPORT_FILES,
@@ -673,7 +676,7 @@ _SYSTEM_CHECK_FLAGS = (
 CLASS = value("folder", "FOLDER", types.folder, N_("the folder with a subfolder for each group"))
 CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON, OLDER_FORMS), (
     Command("client", N_("start a client, type commands into it, and check it"), "tools.check_program:run_one", (
-        switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
+        switch("--by-hand", N_("operate the client yourself while the checker shows each step")),
         DIALECT[0], *_PROGRAM_CHECK_FLAGS,
     )),
     Command("server", N_("start several copies of a server behind Coreto's broker, and check them"),
@@ -691,10 +694,10 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
     Command("folder", N_("check and grade a whole class"), "tools.check_class:run_folder", (
         value("folder", "FOLDER", types.folder, N_("the folder or zip with the groups, or the results of a check")),
         *_SYSTEM_CHECK_FLAGS,
-        *under(GRADING, switch("--again", N_("also check the groups whose results are saved"))),
+        *under(GRADING, switch("--again", N_("also recheck groups that have saved results"))),
         *under(RUNNING,
             value("--jobs", "N", types.jobs,
-                  N_("number of groups at a time (default: one for each processor, up to 4)")),
+                  N_("number of groups to check at once (default: one per processor, up to 4)")),
             _PATIENCE, _SEED),
         *under(REPORT_FILES,
             value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
@@ -702,12 +705,12 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
             switch("--decide", N_("afterwards, open a page to grade undecided rules or overrule a verdict")),
             switch("--no-browser", N_("only print the address"))),
     )),
-    Command("pairs", N_("try the client of each group with the server of each group"),
+    Command("pairs", N_("test every group's client against every group's server"),
         "tools.check_program:run_pairs", (
         CLASS, _PATIENCE, _SEED, _MEMORY,
     )),
     Command("list", N_("show the rules, or explain one"), "tools.check_program:run_list", (
-        value("rule", "RULE", None, N_("number of the rule (for example: C6)"), nargs="?"), *EDITION,
+        value("rule", "RULE", None, N_("rule number (for example: C6)"), nargs="?"), *EDITION,
     )),
 ))  # fmt: skip
 
@@ -715,11 +718,11 @@ COMMANDS = (
     Command("up", N_("start a cluster and a prompt (`coreto` alone does the same)"), "launch.up:run_up", (
         *under(SETUP,
             SERVERS,
-            value("--bots", "N", types.natural, N_("number of bots that chat"), default=0),
+            value("--bots", "N", types.natural, N_("number of chat bots"), default=0),
             PROCESSES,
-            value("--transport", None, None, N_("transport between the programs of the cluster"),
+            value("--transport", None, None, N_("transport between the cluster's programs"),
                   choices=("inproc", "tcp", "both"), default="both"),
-            [DATA, switch("--ephemeral", N_("delete all data at the end"))],
+            [DATA, switch("--ephemeral", N_("delete all data on exit"))],
             LOG),
         *under(N_("a lab on several machines"),
             value("--listen", "ADDRESS", types.interface, N_("address to listen on (default: 127.0.0.1)"),
@@ -728,7 +731,7 @@ COMMANDS = (
         *under(N_("replacing the first machine of a lab"),
             value("--take-over", "HOST", types.host,
                   N_("replace the lost machine that ran `coreto up`; HOST is any machine that still runs a server")),
-            value("--join", "CODE", types.join_code, N_("with --take-over: the join code of the lab"), dest="lab_key"),
+            value("--join", "CODE", types.join_code, N_("with --take-over: the lab's join code"), dest="lab_key"),
             value("--teacher", "CODE", types.teacher_code,
                   N_("with --take-over: the code that /invite teacher showed"))),
         *under(COMPATIBILITY,
@@ -739,9 +742,9 @@ COMMANDS = (
             switch("--foreign-servers",
                    N_("accept connections from other programs' plain REP servers on port 5556; these servers handle "
                       "half of the clients"))),
-        *under(N_("page in the browser"),
+        *under(N_("web interface"),
             switch("--no-page", N_("do not show the cluster in a browser")),
-            switch("--open-page", N_("open the cluster in the browser, as a double-click on the program does")),
+            switch("--open-page", N_("open the cluster in the browser, as double-clicking the program does")),
             PAGE_HOST),
         *under(AT_THE_PROMPT, *USER_AND_CHANNEL, SCRIPT, PLAIN,
                switch("--no-repl", N_("run without a prompt, until stopped"))),
@@ -781,13 +784,13 @@ COMMANDS = (
         *under(
             N_("for an exercise"),
             value("--exercise", "NAME|FILE", None,
-                  N_("the exercise that was due, or the file of a teacher's own; that file and the solutions run with "
-                     "your rights, like any program"), dest="due_exercise"),
+                  N_("the assigned exercise, or a teacher's exercise file; that file and the solutions run with your "
+"permissions, like any program"), dest="due_exercise"),
             value("--level", "N", int, N_("test only this level of the exercise")),
             value("--page", "FILE", Path, N_("draw the exercise's failure in this HTML file")),
             value("--junit", "FILE", None, N_("also write the results as JUnit XML"), dest="levels_junit"),
             value("--gradescope", "FILE", None, N_("also write the results for Gradescope"), dest="levels_gradescope"),
-            DATA._replace(help=N_("data folder in which a solved exercise is remembered")),
+            DATA._replace(help=N_("data folder where solved exercises are recorded")),
         ),
         *under(
             N_("for a class"),
@@ -801,7 +804,7 @@ COMMANDS = (
         value("--host", "HOST", types.host, N_("another machine with a cluster: check its ports and clock too")),
         JSON,
     )),
-    Command("completion", N_("print the script that completes coreto commands in your shell"),
+    Command("completion", N_("print the shell completion script for coreto"),
             "about.shell_completion:run_completion", (
         value("shell", None, None, N_("the shell that you use"), choices=("bash", "zsh", "fish", "powershell")),
     )),

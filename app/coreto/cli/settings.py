@@ -199,14 +199,14 @@ def _variable_reader(
 
 def _switch(parser: argparse.ArgumentParser, variable: str, text: str) -> bool:
     if text.lower() not in ON | OFF:
-        parser.error(_("{variable}: write 1 or 0, not '{text}'", variable=variable, text=text))
+        parser.error(_("{variable}: use 1 or 0, not '{text}'", variable=variable, text=text))
     return text.lower() in ON
 
 
 def _convert(parser: argparse.ArgumentParser, action: argparse.Action, label: str, text: str) -> object:
     text = normalize_value(action, without_quotes(text))
     if action.metavar in PATH_METAVARS and not _is_encodable(text):
-        parser.error(_("{label}: this system cannot use these letters in a path: set LANG=C.UTF-8", label=label))
+        parser.error(_("{label}: this system cannot use these characters in a path: set LANG=C.UTF-8", label=label))
     try:
         value = action.type(text) if callable(action.type) else text
     except argparse.ArgumentTypeError as error:
@@ -295,9 +295,12 @@ def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iter
             for name, value in content.items():
                 yield from _entry_mistakes((table, name), value, names[table])
         elif command := closest(table, list(names)):
-            yield (table,), _("a table has the name of a command: did you mean {word}?", word=command)
+            yield (table,), _("a table must be named after a command: did you mean {word}?", word=command)
         else:
-            yield (table,), _("a table has the name of a command; remove this line to set something for all commands")
+            yield (
+                (table,),
+                _("a table must be named after a command; remove this line to set something for all commands"),
+            )
 
 
 def _entry_mistakes(key: tuple[str, ...], value: object, known_names: list[str]) -> Iterator[Difference]:
@@ -307,7 +310,7 @@ def _entry_mistakes(key: tuple[str, ...], value: object, known_names: list[str])
     if name not in known_names and (len(key) > 1 or closest(name, known_names)):
         yield key, _("there is no such setting: {near}", near=suggestion_for(name, known_names))
     elif name not in known_names:
-        yield key, _("there is no such setting; settings have the names of the long options (for example: base-port)")
+        yield key, _("there is no such setting; settings are named after the long options (for example: base-port)")
     elif name == "lang" and len(key) > 1:
         yield key, _("the language is the same for all commands: write it above the first table")
     # A character below the space is a control character.
@@ -323,7 +326,7 @@ def _as_list(value: object) -> list[object]:
 def _with_warning(read: Callable[[], object], label: str, command: str, other_command: str) -> Callable[[], object]:
     def warn_and_read() -> object:
         warning = _(
-            "{label}: this setting counts for `{command}` and for `{other}`; write it under [{command}] or [{other}].",
+            "{label}: this setting applies to both `{command}` and `{other}`; put it under [{command}] or [{other}].",
             label=label,
             command=command,
             other=other_command,
@@ -337,7 +340,7 @@ def _with_warning(read: Callable[[], object], label: str, command: str, other_co
 def _warn_of_misnamed_file(environ: Mapping[str, str]) -> None:
     """Notepad adds `.txt` to a name, and Windows hides it."""
     if FILE_VARIABLE not in environ and os.path.isfile(f"{FILE}.txt"):  # noqa: PTH113 -- never raises
-        print(_("{file}.txt is not read: rename it to {file}.", file=FILE), file=sys.stderr)
+        print(_("{file}.txt is ignored: rename it to {file}.", file=FILE), file=sys.stderr)
 
 
 def _file_reader(

@@ -64,7 +64,7 @@ def check_type(argument: str, value: object, *types: type) -> None:
     if not isinstance(value, types):
         raise ArgumentError(
             _(
-                "`{name}` must be of the type {type}; it is {value}.",
+                "`{name}` must be of type {type}; it is {value}.",
                 name=argument,
                 type=types[0].__name__,
                 value=f"{value!r:.80}",
@@ -131,7 +131,7 @@ def start_seqs(after: object, topics: list[str]) -> dict[str, int]:
         seq = _seq(after)
         if seq and len(topics) > 1:
             raise ArgumentError(
-                _("Each channel has its own seqs: let `after` be a dictionary from names to seqs, or 0.")
+                _("Each channel has its own sequence numbers: `after` must be a dictionary from names to seqs, or 0.")
             )
         return dict.fromkeys(topics, seq)
     seqs = {stored_name(str(name)): _seq(seq) for name, seq in after.items()}

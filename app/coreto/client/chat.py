@@ -492,11 +492,12 @@ def ask_reference(
             raise UnreachableError(
                 usable_advice(
                     _(
-                        "The reference does not answer at {address}: give its address with --reference.",
+                        "The reference is not responding at {address}: give its address with --reference.",
                         address=address,
                     ),
                     _(
-                        "The reference does not answer at {address}: check that it runs, and that its port is open.",
+                        "The reference is not responding at {address}: check that it is running and that its port is "
+                        "open.",
                         address=address,
                     ),
                 ),

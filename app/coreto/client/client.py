@@ -587,10 +587,10 @@ class Client:
                 self._no_reply_text() if driver.connections.was_connected else self._unreachable_text(),
                 "silence",
             )
-        error_text = N_("The broker at {address} did not answer in time: try again.")
+        error_text = N_("The broker at {address} did not respond in time: try again.")
         if is_write:  # a suspended broker may have received it
             error_text = N_(
-                "The broker at {address} did not answer in time. The command may have been carried out: check before "
+                "The broker at {address} did not respond in time. The command may have been carried out: check before "
                 "you try again."
             )
         return TimedOutError(_(error_text, address=self.address), "unknown")
@@ -605,25 +605,25 @@ class Client:
 
     def _no_reply_text(self) -> str:
         return _(
-            "A program is listening on {address}, but does not answer: it may be a cluster that is starting or "
+            "A program is listening on {address}, but is not responding: it may be a cluster that is starting or "
             "paused, or a program other than Coreto. Try again in a moment.",
             address=self.address,
         )
 
     def _unreachable_text(self) -> str:
         if self.is_command_line:
-            question = _("No answer from {address}: is the cluster running there?", address=self.address)
+            question = _("No response from {address}: is the cluster running there?", address=self.address)
             if self._directory.own_servers:  # the cluster itself gave these addresses, so no other one helps
                 return question
             return usable_advice(
                 _(
-                    "No answer from {address}: is the cluster running there? Choose another address with --host or "
+                    "No response from {address}: is the cluster running there? Choose another address with --host or "
                     "--broker.",
                     address=self.address,
                 ),
                 question,
             )
         advice = N_(
-            "No answer from {address}: is the cluster running there? Start it, or give the client another `address`."
+            "No response from {address}: is the cluster running there? Start it, or give the client another `address`."
         )
         return _(advice, address=self.address)

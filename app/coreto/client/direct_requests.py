@@ -120,7 +120,7 @@ def ask_direct(
         socket.send_multipart((DELIMITER, write_request(service, data, lamport_value, time.time(), timestamp)))
         if not wait_for_message(socket, (timeout_ms or ANSWER_MS) + connect_ms):
             raise TimedOutError(
-                _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
+                _("{address} received the request, but did not respond in time: try again.", address=address), "unknown"
             )
         reply_data = _data_or_raise(address, socket.recv_multipart()[-1])
         return Answer(reply_data, sent_at, received_at=time.perf_counter())
@@ -168,8 +168,8 @@ def _address_for_key(address: str, key: ClusterKey | None) -> str:
         return inner_address(address, key)
     except ValueError:
         error_text = _(
-            "The port of {address} is too high, because the cluster key is used {step} ports above it: give that "
-            "server a lower port.",
+            "The port in {address} is too high, because connections with the cluster key use the port {step} above "
+            "it: give that server a lower port.",
             address=address,
             step=PEER_PORT_STEP,
         )
@@ -235,8 +235,8 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
             raise UnreachableError(
                 usable_advice(
                     _(
-                        "{address} requires the key of its cluster. Run `coreto key` on that machine, then pass its "
-                        "code here with --join CODE.",
+                        "{address} requires the cluster key. Run `coreto key` on that machine, then pass its code "
+                        "here with --join CODE.",
                         address=address,
                     ),
                     _("{address} is a port for the cluster's own programs: use a port for clients.", address=address),
@@ -257,8 +257,8 @@ def _closed_error(address: str) -> UnreachableError:
     return UnreachableError(
         usable_advice(
             _(
-                "{address} closed the connection. Check the port, and whether it requires the key of its cluster "
-                "(--join CODE).",
+                "{address} closed the connection. Check the port, and whether it requires the cluster key (--join "
+                "CODE).",
                 address=address,
             ),
             _("{address} closed the connection. Check that this is a port for clients.", address=address),
@@ -271,11 +271,11 @@ def _no_answer_error(address: str) -> UnreachableError:
     return UnreachableError(
         usable_advice(
             _(
-                "No answer from {address}: is the program running there? Choose another address with --host, or "
+                "No response from {address}: is the program running there? Choose another address with --host, or "
                 "with the option for that program.",
                 address=address,
             ),
-            _("No answer from {address}: is the program running there?", address=address),
+            _("No response from {address}: is the program running there?", address=address),
         ),
         "silence",
     )

@@ -201,16 +201,16 @@ class Membership:
             return _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
         if is_running:
             message = _(
-                "{name} is listed, but the coordinator does not hear it: it has stopped, is cut off, or is not "
-                "Coreto's.",
+                "{name} is listed, but the coordinator cannot reach it: it has stopped, is cut off, or is not a "
+                "Coreto server.",
                 name=name_or_rank,
             )
             return RefusedError(message, "refused")
         names = ", ".join(members.names)
         return RefusedError(
             _(
-                "No server in this cluster has the name or rank {name}, unless it has no vote and has stopped. Its "
-                "servers are: {names}.",
+                "No server in this cluster has the name or rank {name}, unless it is a stopped learner. The servers "
+                "are: {names}.",
                 name=name_or_rank,
                 names=names,
             ),

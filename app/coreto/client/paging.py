@@ -176,7 +176,7 @@ class Pager:
         raise self._too_long_error()
 
     def _too_long_error(self) -> ProtocolError:
-        return ProtocolError(_("The list that {address} sends is too long to read.", address=self._address), "protocol")
+        return ProtocolError(_("The list from {address} is too long to read.", address=self._address), "protocol")
 
     def _parse_messages(self, data: Data, channel: str) -> list[Publication]:
         messages = []

@@ -139,7 +139,7 @@ class SocketGuard(Generic[Sockets]):
 
     def check_open(self) -> None:
         if self.is_closed:
-            raise ClosedError(_("This client has been closed: make a new one."), "closed")
+            raise ClosedError(_("This client has been closed: create a new one."), "closed")
 
     def close(self) -> None:
         """Close the sockets. If another thread is using them, wait until it has noticed that in `check_open`. May be

@@ -70,7 +70,7 @@ class Subscription:
             except IndexError:
                 pass
             self._fetch(call, seconds)
-        raise ClosedError(_("This subscription has been closed, or its client has: subscribe again."), "closed")
+        raise ClosedError(_("This subscription or its client has been closed: subscribe again."), "closed")
 
     def close(self) -> None:
         """End the subscription. A loop over it ends too, also in another thread or task."""
@@ -155,7 +155,7 @@ class Subscription:
         if self._state.outage:
             sentences.append(self._state.outage)
         elif not is_complete:
-            sentences.append(_("The cluster has not answered yet, so it may have messages."))
+            sentences.append(_("The cluster has not responded yet, so messages may be waiting there."))
         return TimedOutError(" ".join(sentences), "timeout", "" if is_complete else "no_answer")
 
     # Reading with asyncio.

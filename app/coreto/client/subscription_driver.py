@@ -259,7 +259,8 @@ class SubscriptionDriver:
         self._plan.pause(now)
         if not self._state.outage:
             self._state.outage = _(
-                "The cluster at {address} is not serving requests. The subscription to {topic} goes on when it does.",
+                "The cluster at {address} is not serving requests. The subscription to {topic} will resume when it "
+                "recovers.",
                 address=self._config.broker,
                 topic=", ".join(cursor.topic for cursor in self._state.cursors),
             )
@@ -270,7 +271,8 @@ class SubscriptionDriver:
         server_list = self._config.directory.latest
         if server_list is not None and self._state.cluster not in ("", server_list.cluster):
             error_text = _(
-                "Another cluster answers at {address} now, and its messages have other numbers: subscribe again.",
+                "A different cluster is now running at {address}, and its messages are numbered differently: "
+                "subscribe again.",
                 address=self._config.broker,
             )
             raise RefusedError(error_text, "refused", "other_cluster")

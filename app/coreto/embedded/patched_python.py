@@ -25,7 +25,7 @@ def check_python_is_unpatched() -> None:
     if _is_clock_stopped():
         raise ClientError(
             _(
-                "A LocalCluster needs a clock that runs, but `time.monotonic` stands still. With freezegun, call "
+                "A LocalCluster needs a running clock, but `time.monotonic` is frozen. With freezegun, call "
                 '`freezegun.configure(extend_ignore_list=["coreto"])` first.'
             )
         )

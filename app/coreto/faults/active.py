@@ -80,7 +80,7 @@ def _role_descriptions(role: RoleState) -> Iterator[str]:
         case "killed":
             yield _describe(Kill(role.name))
         case "down":
-            yield _("stopped by itself; type /restart {name} to start it again", name=role.name)
+            yield _("halted; type /restart {name} to start it again", name=role.name)
     yield from map(_describe, role.faults)
 
 

@@ -223,7 +223,7 @@ class Heal(Fault, ControlRequest, frozen=True, tag="heal"):
     second_example = "/heal s1 s2"
     argument_label = N_("A B")
     aliases = "repair mend curar reparar consertar"
-    injected_reply = N_("All programs can reach each other again: no network fault is active any more.")
+    injected_reply = N_("All programs can reach each other again: all network faults are cleared.")
 
     @classmethod
     def read(cls, arguments: str) -> Self:

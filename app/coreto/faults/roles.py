@@ -17,7 +17,7 @@ KillPoint = Literal["before-persist", "after-persist", "mid-batch"]
 KILL_POINTS: dict[str, str] = {
     "before-persist": N_("before its next write is stored"),
     "after-persist": N_("as soon as its next write is stored"),
-    "mid-batch": N_("when its next write is stored, and it has sent one more message"),
+    "mid-batch": N_("once its next write is stored and it has sent one more message"),
 }
 KILL_POINT_FLAG = "--at"
 BLANK_FLAG = "--blank-disk"
@@ -162,7 +162,7 @@ class Kill(RoleFault, frozen=True, tag="kill"):
     choices = tuple(f"{KILL_POINT_FLAG} {cut}" for cut in KILL_POINTS)
     parse_argument = staticmethod(_read_kill_point)
     injected_reply = N_("{name} was killed: type /restart {name} to start it again.")
-    start_sentence = N_("somebody kills {target}")
+    start_sentence = N_("injected fault: {target} is killed")
     active_description = N_("was killed; type /restart {target} to start it again")
     variants: ClassVar[dict[str, str]] = {
         injected_reply: N_("{name} will be killed {when}."),
@@ -200,13 +200,13 @@ class Restart(RoleFault, frozen=True, tag="restart"):
     choices = (BLANK_FLAG,)
     parse_argument = staticmethod(_read_blank)
     injected_reply = N_("{name} is running again.")
-    start_sentence = N_("somebody restarts {target}")
+    start_sentence = N_("{target} is restarted")
     variants: ClassVar[dict[str, str]] = {
         injected_reply: N_(
             "{name} is running again with a blank disk: it is a new replica, which copies the log and replaces "
             "the old one."
         ),
-        start_sentence: N_("somebody restarts {target} on a blank disk"),
+        start_sentence: N_("{target} is restarted with a blank disk"),
     }
     needs_running = False
 
@@ -227,7 +227,7 @@ class Pause(RoleFault, frozen=True, tag="pause"):
     second_example = "/pause broker"
     aliases = "pausar"
     injected_reply = N_("{name} is paused: type /resume {name} to continue.")
-    start_sentence = N_("somebody pauses {target}")
+    start_sentence = N_("injected fault: {target} is paused")
     end_sentence = N_("{target} resumes")
     active_description = N_("is paused; type /resume {target} to continue")
     undo_command = "/resume {target}"
@@ -257,14 +257,14 @@ class Skew(RoleFault, frozen=True, tag="skew"):
     """Make the application clock of a server jump. With `s1,s2`, the clocks jump together, between two rounds."""
 
     amount: float = msgspec.field(name="seconds")
-    help = N_("make the clock of a server jump")
+    help = N_("make a server's clock jump")
     example = "/skew s1 +5s"
     second_example = "/skew s1,s2 -1min"
     aliases = "adiantar"
     argument_label = N_("DURATION")
     parse_argument = staticmethod(read_jump)
-    injected_reply = ended_reply = N_("The clock of {name} jumped by {shift}.")
-    start_sentence = N_("somebody makes the clock of {target} jump by {shift}")
+    injected_reply = ended_reply = N_("{name}'s clock jumped by {shift}.")
+    start_sentence = N_("injected fault: {target}'s clock jumps by {shift}")
     active_description = N_("its clock jumped by {shift}; the coordinator corrects it at the next comparison")
     affects = "clock"
     ends_with_comparison = True
@@ -287,10 +287,10 @@ class Drift(RoleFault, frozen=True, tag="drift"):
     aliases = "deriva"
     argument_label = N_("PPM")
     parse_argument = staticmethod(read_ppm)
-    injected_reply = N_("The clock of {name} gains {drift} microseconds per second.")
-    ended_reply = N_("The clock of {name} no longer drifts.")
-    start_sentence = N_("the clock of {target} now gains {drift} microseconds per second")
-    end_sentence = N_("the clock of {target} no longer drifts")
+    injected_reply = N_("{name}'s clock gains {drift} microseconds per second.")
+    ended_reply = N_("{name}'s clock no longer drifts.")
+    start_sentence = N_("{target}'s clock now gains {drift} microseconds per second")
+    end_sentence = N_("{target}'s clock no longer drifts")
     active_description = N_("its clock gains {drift} microseconds per second")
     undo_command = "/drift {target} 0ppm"
     affects = "clock"
@@ -303,16 +303,16 @@ class SlowDisk(RoleFault, frozen=True, tag="slow_disk"):
     """Delay every write of a server by `amount` seconds; 0 ends the fault."""
 
     amount: float = msgspec.field(name="seconds")
-    help = N_("slow down the disk of a server")
+    help = N_("slow down a server's disk")
     example = "/slow-disk s1 50ms"
     second_example = "/slow-disk s1 0"
     aliases = "disco-lento"
     argument_label = N_("DURATION")
     parse_argument = staticmethod(read_duration)
-    injected_reply = N_("Every write to the disk of {name} takes {time} longer.")
-    ended_reply = N_("The disk of {name} is back to normal speed.")
-    start_sentence = N_("every write to the disk of {target} now takes {time} longer")
-    end_sentence = N_("the disk of {target} is back to normal speed")
+    injected_reply = N_("Every write to {name}'s disk takes {time} longer.")
+    ended_reply = N_("{name}'s disk is back to normal speed.")
+    start_sentence = N_("every write to {target}'s disk now takes {time} longer")
+    end_sentence = N_("{target}'s disk is back to normal speed")
     active_description = N_("every write to its disk takes {time} longer")
     undo_command = "/slow-disk {target} 0"
     affects = "disk"
@@ -324,15 +324,15 @@ class SlowDisk(RoleFault, frozen=True, tag="slow_disk"):
 class FillDisk(RoleFault, frozen=True, tag="fill_disk"):
     """Make the next write of a server fail as if the disk were full."""
 
-    help = N_("fill the disk of a server")
+    help = N_("fill a server's disk")
     example = "/fill-disk s1"
     second_example = "/fill-disk s2"
     aliases = "encher-disco"
     injected_reply = N_(
-        "The next write to the disk of {name} will fail, as if the disk were full. The server then stops; "
-        "/restart {name} cures it."
+        "The next write to {name}'s disk will fail, as if the disk were full. The server then stops; /restart {name} "
+        "brings it back."
     )
-    start_sentence = N_("injected fault: the disk of {target} is full")
+    start_sentence = N_("injected fault: {target}'s disk is full")
     active_description = N_("its next write will fail, as if the disk were full")
     affects = "disk"
 

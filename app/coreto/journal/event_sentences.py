@@ -17,12 +17,12 @@ PRE_VOTE_REASONS = {
 }
 """For `PreVoteStarted.reason`."""
 UNFIT_REASONS = {
-    "disk": N_("its disk is slow ({time} a write, {best} elsewhere)"),
-    "processor": N_("it lacks CPU time ({time} a write, {best} elsewhere)"),
-    "links": N_("its links are slow ({time} a write, {best} elsewhere)"),
-    "majority": N_("it does not reach a majority"),
-    "broker": N_("it gets no answer from the broker"),
-    "proxy": N_("it does not reach the proxy"),
+    "disk": N_("its disk is slow ({time}/write, {best} elsewhere)"),
+    "processor": N_("it is low on CPU ({time}/write, {best} elsewhere)"),
+    "links": N_("its links are slow ({time}/write, {best} elsewhere)"),
+    "majority": N_("it cannot reach a majority"),
+    "broker": N_("it gets no reply from the broker"),
+    "proxy": N_("it cannot reach the proxy"),
 }
 """For `FitnessChanged.handicap`."""
 ROLE_REASONS = {
@@ -43,7 +43,7 @@ ROLE_REASONS = {
 REFUSAL_REASONS = {
     "older_epoch": N_("it had already accepted a newer epoch"),
     "hears_coordinator": N_("it still hears from a coordinator"),
-    "not_believable": N_("the epoch is too high to be real"),
+    "not_believable": N_("the epoch is implausibly high"),
 }
 """For `PromiseRefused.reason`."""
 DISCARD_REASONS = {
@@ -52,30 +52,30 @@ DISCARD_REASONS = {
 }
 """For `TablesDiscarded.reason`."""
 SNAPSHOT_REASONS = {
-    "silence": N_("nothing more arrived"),
-    "refused": N_("the sender cannot go on with it"),
-    "damaged": N_("it failed its check"),
-    "candidate": N_("it runs for coordinator"),
+    "silence": N_("the transfer stalled"),
+    "refused": N_("the sender cannot continue"),
+    "damaged": N_("it failed verification"),
+    "candidate": N_("it is running for coordinator"),
 }
 """For `SnapshotChanged.reason`: why a snapshot was abandoned."""
 LOSS_REASONS = {
-    "reconnected": N_("it came back on another connection"),
+    "reconnected": N_("it reconnected"),
     "link_broken": N_("its connection was lost"),
-    "silence": N_("no heartbeat has reached the broker in time"),
+    "silence": N_("no heartbeat reached the broker in time"),
 }
 """For `ServerLost.reason`: why the broker stopped using a server."""
 END_REASONS = {
     "killed": N_("it was killed on purpose"),
     "crashed": N_("it crashed"),
-    "exited": N_("its program ended"),
+    "exited": N_("its process exited"),
     "removed": N_("it no longer votes, and its machine has another server"),
-    "stays_down": N_("it stopped by itself, and is not restarted automatically"),
+    "stays_down": N_("it stopped itself and won't be restarted automatically"),
 }
 """For `RoleEnded.reason`."""
 LEFT_OUT_REASONS = {
-    "no_answer": N_("it did not answer"),
+    "no_answer": N_("it did not reply"),
     "no_time": N_("its reply does not include the time"),
-    "round_trip": N_("it answered too slowly"),
+    "round_trip": N_("it replied too slowly"),
     "disagrees": N_("its clock disagrees with the majority"),
     "foreign": N_("not a Coreto server: its clock is corrected, but left out of the average"),
 }
@@ -91,9 +91,9 @@ SIMULATED = "simulated"
 INVARIANTS = {
     "I1": N_("one epoch has two coordinators"),
     "I2": N_("two servers committed different entries at the same position in the log"),
-    "I3": N_("two logs agree on an entry and differ before it"),
-    "I4": N_("a coordinator lacks an entry that was committed"),
-    "I5": N_("an entry that was committed is removed"),
+    "I3": N_("two logs agree on an entry but differ before it"),
+    "I4": N_("a coordinator is missing a committed entry"),
+    "I5": N_("a committed entry was removed"),
     "I6": N_("a server forgot what it had promised"),
     "I7": N_("a write was acknowledged, but is not stored by a majority"),
     "I8": N_("a request took effect twice, or not at all"),
@@ -110,9 +110,9 @@ INVARIANTS = {
     "D5": N_("a server discarded entries that may be committed"),
     "D6": N_("a server skipped the check for an old copy of a disk"),
     "M2": N_("a server changed the voters unsafely, or used the wrong ones"),
-    "P1": N_("a candidate used an epoch that is not new and its own"),
+    "P1": N_("a candidate reused an epoch or used another server's"),
     "P2": N_("a server's vote contradicts its promise or its log"),
-    "P3": N_("a candidate won without a majority, or without its best log"),
+    "P3": N_("a candidate won without a majority, or without that majority's best log"),
     "ReadIndex": N_("a linear read was answered before a majority had confirmed the coordinator"),
 }
 """Sentences for the invariants and step checks of replication.md §13. For one without, its code is shown instead."""

@@ -134,7 +134,7 @@ class JournalFile:
         with contextlib.suppress(OSError):  # closing writes the buffer, which fails again
             self._file.close()
         self._report_error(
-            _("The journal {file} cannot be written any more: {reason}", file=self._path, reason=error.strerror)
+            _("The journal {file} can no longer be written: {reason}", file=self._path, reason=error.strerror)
         )
 
 
@@ -259,8 +259,7 @@ def _read_lines(
 
 def _too_large(path: Path, events: Sequence[Event]) -> JournalError:
     sentence = _(
-        "The journal {file} has more than {limit} MiB: copy its first line, and the lines that you "
-        "need, to another file.",
+        "The journal {file} is larger than {limit} MiB: copy its first line and the lines you need to another file.",
         file=path,
         limit=READ_BYTES_MAX // 1024**2,
     )
@@ -271,13 +270,13 @@ def _read_header(raw: bytes, path: Path) -> Header:
     try:
         header = msgspec.json.decode(raw, type=Header)
     except MALFORMED as error:
-        reason = _("a valid journal header is missing ({error})", error=error) if raw else _("the file is empty")
+        reason = _("no valid journal header was found ({error})", error=error) if raw else _("the file is empty")
         raise _line_error(path, number=1, reason=reason, events=[]) from None
     if header.journal != "coreto":
-        raise _line_error(path, number=1, reason=_("the header of a Coreto journal is missing"), events=[])
+        raise _line_error(path, number=1, reason=_("the Coreto journal header is missing"), events=[])
     if header.version > VERSION or header.version < 1:
         reason = _(
-            "the journal has version {found}, but this program reads only versions up to {known}",
+            "the journal is version {found}, but this program only reads versions up to {known}",
             found=header.version,
             known=VERSION,
         )

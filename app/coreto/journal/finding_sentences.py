@@ -13,33 +13,32 @@ from coreto.journal.tapped_events import Found
 from coreto.texts import N_, _
 
 FINDINGS = {
-    "unresolved": N_("{host} looks for the host name “{wanted}”, which does not resolve."),
+    "unresolved": N_("{host} cannot resolve the host name “{wanted}”."),
     "wrong_socket": N_(
-        "{host} connects its {socket} socket to port {port} of {peer}, where the socket is {other}. These do not fit, "
-        "so no message passes."
+        "{host} connects its {socket} socket to the {other} socket on port {port} of {peer}. These types are "
+        "incompatible, so no messages get through."
     ),
     "not_zeromq": N_("{host} connects to port {port} of {peer}, but the program there does not speak ZeroMQ."),
-    "refused": N_("{host} tries to connect to port {port} of {peer}, where nothing listens."),
-    "unreachable": N_("{host} tries to connect to port {port} of {peer}, and gets no answer at all."),
+    "refused": N_("{host} is trying to connect to port {port} of {peer}, where nothing is listening."),
+    "unreachable": N_("{host} is trying to connect to port {port} of {peer}, but gets no response at all."),
     "no_delimiter": N_(
-        "The {socket} socket of {peer} dropped a message from {host}, because it has no empty frame before its data."
+        "{peer}'s {socket} socket dropped a message from {host} because there was no empty frame before the data."
     ),
     "same_routing_id": N_(
-        "The {socket} socket of {peer} (port {port}) dropped a message from {host}, because another connection, from "
+        "{peer}'s {socket} socket (port {port}) dropped a message from {host} because another connection, from "
         "{other}, has the same routing id “{id}”."
     ),
     "second_peer": N_(
-        "The PAIR socket of {peer} (port {port}) dropped a message from {host}, because it was already connected to "
-        "{other}."
+        "{peer}'s PAIR socket (port {port}) dropped a message from {host} because it was already connected to {other}."
     ),
-    "unasked_reply": N_("The REQ socket of {peer} dropped a message from {host}, because it was not waiting for it."),
+    "unasked_reply": N_("{peer}'s REQ socket dropped a message from {host} that it was not expecting."),
     "unrouted": N_(
-        "The reply to the request “{kind}” of {host} reached {peer}, but never left its ROUTER socket. Either its "
-        "first frame was not the routing id of {host}, or {peer} did not send it."
+        "The reply to {host}'s “{kind}” request reached {peer} but never left its ROUTER socket. Either the first "
+        "frame was not {host}'s routing id, or {peer} did not send the reply."
     ),
-    "not_a_subscription": N_("The PUB socket of {peer} dropped a message from {host}, because it is no subscription."),
+    "not_a_subscription": N_("{peer}'s PUB socket dropped a message from {host} because it was not a subscription."),
     "not_forwarded": N_(
-        "{host} receives subscriptions and passes none on, so the {socket} socket of {publisher} drops every "
+        "{host} receives subscriptions but does not forward them, so {publisher}'s {socket} socket drops every "
         "publication."
     ),
     "slow_joiner": N_(
@@ -51,199 +50,257 @@ FINDINGS = {
         "message, its {socket} socket dropped it, because it does not begin with the topic."
     ),
     "no_publication": N_(
-        "{host} subscribed to “{topic}”, and the {socket} socket of {publisher} sent nothing. Three causes remain: it "
-        "published before the subscription arrived, its messages do not begin with the topic, or it published nothing."
+        "{host} subscribed to “{topic}”, but {publisher}'s {socket} socket sent nothing. There are three possible "
+        "causes: it published before the subscription arrived, its messages do not begin with the topic, or it "
+        "published nothing."
     ),
     "queue_full": N_(
-        "{peer} reads more slowly than {host} publishes. The {socket} socket of {host} drops publications once its "
-        "queue is full; the capture does not show whether it did."
+        "{peer} reads more slowly than {host} publishes. {host}'s {socket} socket drops publications once its queue "
+        "is full; the capture does not show whether it did."
     ),
     "prefix_topic": N_("{host} subscribed to “{wanted}”, and so also received a publication on “{topic}”."),
     "mixed_formats": N_("{host} writes to {peer} in {format}, but {peer} uses {other}."),
     "exited": N_("{host} exited with status {status}."),
     "same_name": N_("Two servers have the same name: {host} and {peer} both call themselves “{name}”."),
     "no_server": N_(
-        "{host} got no reply to its request “{kind}”: {peer} passed it to nobody, and no server is connected to it."
+        "{host} got no reply to its “{kind}” request: {peer} did not forward it and has no servers connected."
     ),
     "no_client": N_("Servers are connected to {host}, but no client is."),
     "no_subscription": N_("{host} connects a SUB socket to {peer}, but never subscribes, so it receives nothing."),
     "no_publisher": N_("{host} subscribed to “{topic}” and receives nothing: no publisher is connected to {peer}."),
     "wrong_topic": N_("{host} subscribed to “{topic}” at {peer} and receives nothing. No message has that topic."),
-    "gone": N_("{host} closed all its connections and did not come back, while the others went on."),
-    "unanswered": N_("{host} got no reply from {peer} to its request “{kind}”."),
-    "silent": N_("{host} stopped sending after {sent} messages, although it is connected and waits for no reply."),
+    "gone": N_("{host} closed all its connections and never reconnected, while the others kept running."),
+    "unanswered": N_("{host} got no reply from {peer} to its “{kind}” request."),
+    "silent": N_(
+        "{host} stopped sending after {sent} messages, although it is still connected and not waiting for a reply."
+    ),
     "two_coordinators": N_(
-        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running, and {host} was "
-        "not seen to give way."
+        "Two servers claim to be the coordinator: {peer} announced itself while {host} was still running, and there "
+        "is no sign that {host} stepped down."
     ),
     "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
-    "unheard": N_("{host} published on “{topic}”, and {peer} passed it on to no subscriber."),
-    "clock_fell": N_("The Lamport value of {host} fell from {before} to {after}, in messages to {peer}."),
+    "unheard": N_("{host} published on “{topic}”, but {peer} did not forward it to any subscriber."),
+    "clock_fell": N_("{host}'s Lamport timestamp dropped from {before} to {after} in messages to {peer}."),
     "clock_ignored": N_(
-        "{host} seems to ignore the Lamport values that it receives: it got {before} from {peer}, and then sent "
+        "{host} seems to ignore the Lamport timestamps that it receives: it got {before} from {peer}, and then sent "
         "{after}."
     ),
 }
 _CAUSES = {
     ("no_delimiter", "wrong_envelope"): N_(
-        "The REQ socket of {peer} dropped a message from {host}, because the frames before its empty frame are not "
-        "those of the request."
+        "{peer}'s REQ socket dropped a message from {host} because the frames before the empty frame did not match "
+        "the request's."
     ),
     ("same_routing_id", "either"): N_(
-        "Two connections, from {other} and {host}, have the same routing id “{id}”. The ROUTER socket of {peer} (port "
-        "{port}) drops the messages of the second ({count} so far), or those of the first if ZMQ_ROUTER_HANDOVER "
-        "is set."
+        "Two connections, from {other} and {host}, have the same routing id “{id}”. {peer}'s ROUTER socket (port "
+        "{port}) drops messages from the second ({count} so far), or from the first if ZMQ_ROUTER_HANDOVER is set."
     ),
     ("not_forwarded", "filtered"): N_(
-        "{reader} subscribed to “{topic}” at {host}, but the SUB socket of {host} subscribed only to other topics. So "
-        "the socket of each publisher drops the publications on “{topic}”."
+        "{reader} subscribed to “{topic}” at {host}, but {host}'s SUB socket only subscribed to other topics, so each "
+        "publisher's socket drops publications on “{topic}”."
     ),
     ("unasked_reply", "displaced_reply"): N_(
-        "{peer} timed out and asked {host} again. Its REQ socket took the late reply for the new one, and dropped "
-        "the right one."
+        "{peer} timed out and retried its request to {host}. Its REQ socket mistook the late reply for the new one, "
+        "and dropped the right one."
     ),
-    ("unanswered", "gave_up"): N_("{host} gave up on its request “{kind}” to {peer} after {waited} s."),
+    ("unanswered", "gave_up"): N_("{host} gave up on its “{kind}” request to {peer} after {waited} s."),
     ("unanswered", "servers_gone"): N_(
-        "{host} got no reply to its request “{kind}”: all servers had disconnected from {peer}."
+        "{host} got no reply to its “{kind}” request: all servers had disconnected from {peer}."
     ),
     ("wrong_topic", "spelling"): N_(
-        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the publications say “{word}”."
+        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the publications use “{word}”."
     ),
     ("no_body", "apart"): N_(
         "{host} published the topic “{topic}” and its body as two messages, {count} times. A subscriber to that "
         "topic would get no body."
     ),
     ("no_publication", "all"): N_(
-        "{host} subscribed to everything, and the {socket} socket of {publisher} sent nothing. Two causes remain: it "
-        "published before the subscription arrived, or it published nothing."
+        "{host} subscribed to everything, but {publisher}'s {socket} socket sent nothing. There are two possible "
+        "causes: it published before the subscription arrived, or it published nothing."
     ),
     ("no_publication", "closed"): N_(
-        "The {socket} socket of {peer} was closed before a subscription of {host} had reached it. If {peer} published "
+        "{peer}'s {socket} socket was closed before any subscription from {host} reached it. If {peer} published "
         "anything, that socket dropped it."
     ),
     ("queue_full", "proxy"): N_(
-        "The {socket} socket of {host} did not send {count} of the {total} publications that arrived for {peer}. "
-        "Either its queue was full or stuck, or {host} did not pass them on."
+        "{host}'s {socket} socket did not send {count} of the {total} publications that arrived for {peer}. Either "
+        "its queue was full or stuck, or {host} did not pass them on."
     ),
     ("queue_full", "numbers"): N_(
-        "By their numbers, {count} of {total} publications from {host} to {peer} are missing. The {socket} socket of "
-        "{host} dropped them from a full queue, unless they had another topic or were never sent."
+        "Judging by their sequence numbers, {count} of {total} publications from {host} to {peer} are missing. Unless "
+        "they had another topic or were never sent, {host}'s {socket} socket dropped them because its queue was full."
     ),
-    ("unanswered", "closed"): N_("{host} got no reply to its request “{kind}”: {peer} went down or closed the "
-                                 "connection."),
+    ("unanswered", "closed"): N_(
+        "{host} got no reply to its “{kind}” request: {peer} went down or closed the connection."
+    ),
     ("wrong_socket", "own_unknown"): N_(
-        "{host} connects a socket to port {port} of {peer} that does not fit the {other} socket there, so no message "
-        "passes."
+        "{host} connects an incompatible socket to the {other} socket on port {port} of {peer}, so no messages get "
+        "through."
     ),
     ("wrong_socket", "other_unknown"): N_(
-        "{host} connects its {socket} socket to port {port} of {peer}, whose socket does not fit it, so no message "
-        "passes."
+        "{host} connects its {socket} socket to an incompatible socket on port {port} of {peer}, so no messages get "
+        "through."
     ),
-    ("refused", "both_connect"): N_("{host} and {peer} both try to connect to port {port} of the other; neither "
-                                    "listens."),
-    ("no_client", "idle"): N_("Servers are connected to {host}, but no client is. These never connected to it: "
-                              "{idle}."),
+    ("refused", "both_connect"): N_(
+        "{host} and {peer} are both trying to connect to each other on port {port}; neither is listening."
+    ),
+    ("no_client", "idle"): N_(
+        "Servers are connected to {host}, but no client is. These never connected to it: {idle}."
+    ),
     ("wrong_topic", "same"): N_(
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic, although many requests name it."
     ),
     ("wrong_topic", "alike"): N_(
-        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the requests say “{word}”."
+        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the requests use “{word}”."
     ),
-}  # fmt: skip
+}
 """More exact sentences, which replace that of `FINDINGS`: by the finding's code and its field `cause`."""
 _LOCATIONS = {
-    "no_subscription": (N_("The {socket} socket of {peer} drops every publication for it."),),
+    "no_subscription": (N_("{peer}'s {socket} socket drops every publication for this subscriber."),),
     "wrong_topic": (
-        N_("For {requests} such requests, either the {socket} socket of {publisher} dropped a publication with another "
-           "beginning, or none was published, for example because the request was refused."),
-        N_("Either nothing was published for it, or the {socket} socket of {publisher} dropped publications with "
-           "another beginning."),
+        N_(
+            "For {requests} of these requests, either {publisher}'s {socket} socket dropped a publication with a "
+            "different prefix, or nothing was published, for example because the request was rejected."
+        ),
+        N_(
+            "Either nothing was published for this subscription, or {publisher}'s {socket} socket dropped publications "
+            "with a different prefix."
+        ),
     ),
     "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
-}  # fmt: skip
+}
 """A further sentence that says where the messages were dropped. It is chosen as in `_FIXES`, so it is left out for
 findings from older journals, which lack its values."""
 _FIXES = {
-    "no_delimiter": (N_("In {host}, send an empty frame before the data. A reply must repeat all frames of its request "
-                        "up to and including that empty frame."),),
-    "same_routing_id": (N_("Give each socket its own routing id (ZMQ_IDENTITY), or set none."),),
+    "no_delimiter": (
+        N_(
+            "In {host}, send an empty frame before the data. A reply must repeat all frames of its request "
+            "up to and including that empty frame."
+        ),
+    ),
+    "same_routing_id": (N_("Give each socket its own routing id (ZMQ_IDENTITY), or leave it unset."),),
     "second_peer": (N_("A PAIR socket has only one peer. For several, use ROUTER and DEALER."),),
     "unasked_reply": (
         N_("In {relaxed}, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."),
-        N_("Let {host} send exactly one reply to each request. To receive more, use a DEALER socket in {peer}."),
+        N_("Make {host} send exactly one reply to each request. To receive more, use a DEALER socket in {peer}."),
     ),
-    "unrouted": (N_("Let {peer} pass on all frames of a reply. With ZMQ_ROUTER_MANDATORY, a wrong routing id is an "
-                    "error."),),
+    "unrouted": (
+        N_("Make {peer} forward all frames of a reply. With ZMQ_ROUTER_MANDATORY, a wrong routing id raises an error."),
+    ),
     "not_a_subscription": (N_("An XSUB socket subscribes by sending the byte 1 and the topic, in one frame."),),
     "not_forwarded": (
-        N_("Let {host} subscribe to the empty topic, so that it has everything that {reader} may ask for."),
-        N_("Let {host} also copy messages from its XPUB socket to its XSUB socket, as zmq_proxy does."),
+        N_("Make {host} subscribe to the empty topic, so that it receives everything {reader} may ask for."),
+        N_("Make {host} also copy messages from its XPUB socket to its XSUB socket, as zmq_proxy does."),
     ),
     "slow_joiner": (N_("Open one PUB socket when the program starts, and use it for every publication."),),
-    "no_body": (N_("Send topic and body as two frames of one message: use send_multipart, or the flag SNDMORE."),),
+    "no_body": (N_("Send the topic and body as two frames of one message: use send_multipart or the SNDMORE flag."),),
     "no_publication": (
-        N_("Wait for the subscriber before publishing, and send “{topic}” as the first frame: send_json puts no topic "
-           "in front."),
-        N_("Wait for the subscriber before publishing: an XPUB socket receives a message when it subscribes."),
+        N_(
+            "Wait for the subscriber before publishing, and send “{topic}” as the first frame: send_json does not add "
+            "a topic."
+        ),
+        N_(
+            "Wait for the subscriber before publishing: an XPUB socket receives a message when the subscription "
+            "arrives."
+        ),
     ),
-    "queue_full": (N_("Let {peer} read faster, or raise ZMQ_SNDHWM in {host}. If no message may be lost, use PUSH and "
-                      "PULL."),),
-    "prefix_topic": (N_("A subscription matches every topic that begins with it. End topics with a separator, or let "
-                        "{host} compare the whole topic."),),
-    "unresolved": (N_("Correct the address in {host}: use the name of a service in the compose file, or localhost "
-                      "outside Docker."),),
+    "queue_full": (
+        N_(
+            "Make {peer} read faster, or raise ZMQ_SNDHWM in {host}. If you can't afford to lose messages, use PUSH "
+            "and PULL."
+        ),
+    ),
+    "prefix_topic": (
+        N_(
+            "A subscription matches every topic that begins with it. End topics with a separator, or make {host} "
+            "compare the whole topic."
+        ),
+    ),
+    "unresolved": (
+        N_(
+            "Correct the address in {host}: use the name of a service in the compose file, or localhost outside Docker."
+        ),
+    ),
     "wrong_socket": (
         N_("Connect it to port {better_port} of {better}, or correct the ports that {peer} binds."),
         N_("A {socket} socket needs {needed}. Connect it to the port at which {peer} binds such a socket."),
-        N_("That port takes only {fitting}. Check the socket type in {host}, and whether two ports of {peer} are "
-           "swapped."),
-        N_("Check the socket type in {host}, and whether two ports of {peer} are swapped."),
+        N_(
+            "That port only accepts {fitting}. Check the socket type in {host}, and whether two of {peer}'s ports are "
+            "swapped."
+        ),
+        N_("Check the socket type in {host}, and whether two of {peer}'s ports are swapped."),
     ),
-    "not_zeromq": (N_("Correct the port in {host}, or stop the other program that has taken it."),),
+    "not_zeromq": (N_("Correct the port in {host}, or stop the other program that is using it."),),
     "refused": (
-        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
-           "port in {host}: {peer} listens on {ports}."),
-        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
-           "host and the port in {host}."),
+        N_(
+            "The target program must be running and call bind (not connect) with the address * (not 127.0.0.1). Or "
+            "correct the port in {host}: {peer} listens on {ports}."
+        ),
+        N_(
+            "The target program must be running and call bind (not connect) with the address * (not 127.0.0.1). Or "
+            "correct the host and port in {host}."
+        ),
     ),
-    "unreachable": (N_("Check the address in {host}, and let the firewall of {peer} accept that port."),),
+    "unreachable": (N_("Check the address in {host}, and open that port in {peer}'s firewall."),),
     "mixed_formats": (N_("Encode and decode with the same format at both ends."),),
-    "same_name": (N_("Give each server a name of its own, for example from its host name or an environment "
-                     "variable."),),
+    "same_name": (N_("Give each server a unique name, for example from its host name or an environment variable."),),
     "no_server": (
-        N_("If {peer} is the broker, a server must call connect (not bind) with the broker's host name and its other "
-           "port. If {peer} answers by itself, its ROUTER socket drops a reply that does not begin with the "
-           "routing id."),
+        N_(
+            "If {peer} is the broker, a server must call connect (not bind) with the broker's host name and its other "
+            "port. If {peer} handles requests itself, its ROUTER socket drops any reply that does not begin with the "
+            "routing id."
+        ),
     ),
     "no_client": (
-        N_("Start a client, and check its address. Inside a container, localhost is that container itself: use the "
-           "name of the broker's service."),
+        N_(
+            "Start a client, and check its address. Inside a container, localhost is that container itself: use the "
+            "name of the broker's service."
+        ),
     ),
     "no_subscription": (N_("Subscribe to a topic in {host}; the empty topic receives everything."),),
-    "no_publisher": (N_("Let the server's PUB socket call connect, not bind, on the other port of {peer}. Keep "
-                        "that socket open: one that is closed after each message may never connect."),),
-    "wrong_topic": (N_("A publication must begin with exactly the bytes of the subscription. Compare the topic in "
-                       "{host} with the one that is published."),),
-    "gone": (N_("If {host} should still run, read the last lines that it printed."),),
-    "unanswered": (
-        N_("Start a server again: {broker} has nobody to pass requests to."),
-        N_("{host} has the same routing id as {rival}. If one socket of {peer} connects to both, it ignores {host}: "
-           "give each its own id (ZMQ_IDENTITY)."),
-        N_("If {peer} is only slow, let {host} wait longer than {waited} s. Otherwise read what {peer} printed at that "
-           "moment."),
-        N_("Read what {router} printed at that moment. If it did answer, its ROUTER socket dropped the reply: the "
-           "first frame must be the routing id that came with the request."),
-        N_("Read what {peer} printed at that moment. It must answer every request, also one that it cannot handle."),
+    "no_publisher": (
+        N_(
+            "Make the server's PUB socket call connect, not bind, on the other port of {peer}. Keep that socket open: "
+            "one that is closed after each message may never connect."
+        ),
     ),
-    "silent": (N_("If {host} should go on, look for an endless loop, a wait for input, or a receive without a "
-                  "timeout."),),
-    "two_coordinators": (N_("Let every server subscribe to the announcements, and accept the coordinator that they "
-                            "name."),),
-    "no_heartbeat": (N_("Let {host} repeat its heartbeat for as long as it runs."),),
-    "unheard": (N_("If somebody should get it, compare this topic with the subscriptions."),),
+    "wrong_topic": (
+        N_(
+            "A publication must begin with exactly the bytes of the subscription. Compare the topic in "
+            "{host} with the one that is published."
+        ),
+    ),
+    "gone": (N_("If {host} should still be running, check the last lines it printed."),),
+    "unanswered": (
+        N_("Restart a server: {broker} has nowhere to forward requests."),
+        N_(
+            "{host} has the same routing id as {rival}. If one socket of {peer} connects to both, it ignores {host}: "
+            "give each its own id (ZMQ_IDENTITY)."
+        ),
+        N_(
+            "If {peer} is only slow, let {host} wait longer than {waited} s. Otherwise read what {peer} printed at "
+            "that moment."
+        ),
+        N_(
+            "Read what {router} printed at that moment. If it did answer, its ROUTER socket dropped the reply: the "
+            "first frame must be the routing id that came with the request."
+        ),
+        N_("Read what {peer} printed at that moment. It must reply to every request, even one that it cannot handle."),
+    ),
+    "silent": (
+        N_(
+            "If {host} should still be sending, look for an infinite loop, a wait for input, or a receive without a "
+            "timeout."
+        ),
+    ),
+    "two_coordinators": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
+    "no_heartbeat": (N_("Make {host} keep sending heartbeats for as long as it runs."),),
+    "unheard": (N_("If someone should have received it, compare this topic with the subscriptions."),),
     "clock_fell": (N_("Keep one counter for the whole program, and never assign it a lower value."),),
-    "clock_ignored": (N_("On receiving, set the counter to the maximum of its own value and the one received."),),
-}  # fmt: skip
+    "clock_ignored": (
+        N_("When a message arrives, set the counter to the larger of its current value and the received one."),
+    ),
+}
 """The advice for each code, the most specific first. The first sentence whose placeholders all have a value is used."""
 
 

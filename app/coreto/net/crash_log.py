@@ -60,10 +60,10 @@ def explain(error: BaseException) -> ExplainedError:
         sentence = advice
     elif isinstance(error, OSError) and error.strerror:
         reason = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-        sentence = _("The system refused an operation ({reason}): remove the cause, and try again.", reason=reason)
+        sentence = _("The system refused an operation ({reason}): fix the cause and try again.", reason=reason)
     else:
         sentence = _(
-            "Coreto has a bug here ({error}): try again, and report it if it comes back.",
+            "Coreto has a bug here ({error}): try again, and report it if it happens again.",
             error=repr(error)[:DISPLAYED_CHARACTERS_MAX],
         )
     crash = CrashError(f"{sentence} {details}".rstrip())

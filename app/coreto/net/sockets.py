@@ -404,7 +404,7 @@ def _limit_retransmissions(socket: Socket, timeout_ms: int) -> None:
 def _explain_bind_error(address: str, flag: str, error: zmq.ZMQError) -> AddressError:
     if error.errno in _BUSY_ERRORS:
         message = N_(
-            "The port of {address} is in use: stop the program that uses it, or choose another port with {flag}."
+            "The port at {address} is in use: stop the program that is using it, or choose another port with {flag}."
         )
         return AddressError(message, flag, address=address)
     if error.errno in (errno.ENODEV, zmq.EADDRNOTAVAIL):  # on Windows, Python has another number for the second

@@ -75,8 +75,8 @@ def app_control_advice() -> str:
         return ""
     return _(
         "Smart App Control is on. It may block parts of Coreto, which is not signed, and offers no “Run anyway”. Use "
-        "another computer, or ask its owner to turn it off in Windows Security, App & browser control; turning it on "
-        "again may need a reinstallation of Windows."
+        "another computer, or ask its owner to turn it off in Windows Security, App & browser control; turning it "
+        "back on may require reinstalling Windows."
     )
 
 

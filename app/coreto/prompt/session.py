@@ -397,7 +397,7 @@ class ChatSession:
             self.chat.codes.keep(request.user, request.code)
             self.postponed_login = request.user
             if self.user:
-                self.notices.add(_("The teacher has agreed: type /login {user}.", user=request.user))
+                self.notices.add(_("The teacher has approved your request: type /login {user}.", user=request.user))
         elif time.monotonic() > request.until:
             self.name_dialogue.name_request = None
             self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=request.user))
@@ -589,7 +589,7 @@ class ChatSession:
             self._subscribe_again()
         self.notices.compare(former_view, view, is_reported=is_reported)
         if self.control is not None and view.state.has_name_requests and not former_view.state.has_name_requests:
-            self.notices.add(_("Somebody without a code asks for their name: type /class requests."))
+            self.notices.add(_("Somebody who has lost their code is asking for their name: type /class requests."))
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""

@@ -172,8 +172,8 @@ class Joining(WithoutCluster):
         elif discovery.has_timed_out(now) and discovery.server_requests():  # servers are listed, but none answers
             raise StoreError(
                 _(
-                    "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "
-                    "the room's network (a VPN, for example), type /invite server {host} on the first machine. "
+                    "The reference is responding, but this machine cannot reach the servers at {addresses}. If that "
+                    "is not the room's network (a VPN, for example), type /invite server {host} on the first machine. "
                     "Otherwise check its firewall with `coreto doctor`.",
                     addresses=", ".join(address for address, _request in discovery.server_requests()),
                     host=host_of(self._reference),

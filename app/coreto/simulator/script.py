@@ -74,7 +74,7 @@ def parse(text: str) -> list[Item]:
             items.append(Item([line.strip()]))
         elif line == SEPARATOR:
             if not items or items[-1].command is None:
-                raise ScriptError(position, Line(N_("`----` stands behind a command, and there is none")))
+                raise ScriptError(position, Line(N_("`----` must follow a command")))
             position = _end_of_output(lines, position)
         else:
             _add_command(items, line.rstrip(), position)
@@ -109,7 +109,7 @@ def _add_command(items: list[Item], line: str, number: int) -> None:
         return
     last = items[-1] if items else None
     if last is None or last.command is None or last.command.words[0] != "repeat":
-        raise ScriptError(number, Line(N_("only what `repeat` repeats is indented")))
+        raise ScriptError(number, Line(N_("only the commands under `repeat` may be indented")))
     last.lines.append(line)
     last.command.body.append(command)
 
@@ -184,7 +184,7 @@ class Run:
             elif name not in COMMANDS:
                 raise ScriptError(command.line, Line(N_("there is no command `{name}`"), (("name", name),)))
             elif self.stage is None:
-                raise ScriptError(command.line, Line(N_("a script begins with `stage` or `genesis`")))
+                raise ScriptError(command.line, Line(N_("a script must begin with `stage` or `genesis`")))
             else:
                 COMMANDS[name][0](self.stage, arguments)
                 self.stage.greet()  # a server that the command has started says HELLO

@@ -103,7 +103,7 @@ def messages_in(stage: Stage, arguments: list[str]) -> list[QueuedMessage]:
         nth = int(number_in(arguments[3], NTH_MAX))
         messages = messages[nth - 1 : nth] if nth else []
     if not messages:
-        stage.say(N_("no such message is on its way"))
+        stage.say(N_("no such message is in transit"))
     return messages
 
 
@@ -147,13 +147,13 @@ def position_in(word: str) -> Position:
 
 def one_argument(arguments: list[str]) -> str:
     if len(arguments) != 1:
-        raise UsageError(N_("this command takes one word"))
+        raise UsageError(N_("this command takes one argument"))
     return arguments[0]
 
 
 def two_arguments(arguments: list[str]) -> tuple[str, str]:
     if len(arguments) != 2:
-        raise UsageError(N_("this command takes two words"))
+        raise UsageError(N_("this command takes two arguments"))
     return arguments[0], arguments[1]
 
 

@@ -139,7 +139,7 @@ def _release(stage: Stage, arguments: list[str]) -> None:
 def _forge(stage: Stage, arguments: list[str]) -> None:
     """Send a message that FROM never sent."""
     if len(arguments) < 3 or arguments[2] not in PEER_KINDS:
-        raise UsageError(N_("a message between servers"))
+        raise UsageError(N_("expected a message between servers"))
     source, target = server_in(stage, arguments[0]), server_in(stage, arguments[1])
     kind = PEER_KINDS[arguments[2]]
     fields = dict(_parse_field(word) for word in arguments[3:])
@@ -160,7 +160,7 @@ _FORGED_DEFAULTS = {"batches": [], "published": 0, "nonce": 1, "commit": 0, "pre
 def _parse_field(word: str) -> tuple[str, object]:
     name, equals, value = word.partition("=")
     if not equals:
-        raise UsageError(N_("`{word}` does not have the form FIELD=VALUE"), word=word)
+        raise UsageError(N_("`{word}` is not in the form FIELD=VALUE"), word=word)
     if name in ("epoch", "promised"):
         return name, epoch_in(value)
     if name in ("prev", "last"):
@@ -284,7 +284,7 @@ def _clock(stage: Stage, arguments: list[str]) -> None:
 def _partition(stage: Stage, arguments: list[str]) -> None:
     groups = groups_in(arguments)
     if len(groups) < 2:
-        raise UsageError(N_("at least two groups"))
+        raise UsageError(N_("name at least two groups"))
     for source, target in _pairs(groups):
         stage.cut(endpoint_in(stage, source), endpoint_in(stage, target))
 
@@ -476,7 +476,7 @@ def _damage(stage: Stage, arguments: list[str]) -> None:
     index = int(number_in(arguments[1], NTH_MAX))
     batches = [batch for batch in disk.batches if batch.first <= index <= batch.last]
     if not batches:
-        raise UsageError(N_("entry {index} is not on the disk of {name}"), index=index, name=disk.name)
+        raise UsageError(N_("entry {index} is not on {name}'s disk"), index=index, name=disk.name)
     disk.damaged[batches[0].first] = not arguments[2:]
 
 

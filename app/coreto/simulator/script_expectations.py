@@ -119,7 +119,7 @@ def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
         last_index = server.disk.batches[-1].last if server.disk.batches else 0
         _require(
             last_index == number_in(one_argument(expected), COUNT_MAX),
-            N_("the log on the disk of {name} ends at entry {index}"),
+            N_("the log on {name}'s disk ends at entry {index}"),
             name=server.name,
             index=last_index,
         )
@@ -195,7 +195,7 @@ def _expect_answer(stage: Stage, name: str, arguments: list[str]) -> None:
         rule = str(operation.answer.get("rule", ""))
         _require(
             rule == one_argument(arguments[2:]),
-            N_("the request of {name} broke the rule {rule}") if rule else N_("the request of {name} broke no rule"),
+            N_("{name}'s request broke rule {rule}") if rule else N_("{name}'s request broke no rule"),
             name=name,
             rule=rule,
         )

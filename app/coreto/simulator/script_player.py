@@ -163,7 +163,7 @@ def _parse_lesson(file: Path, text: str) -> ScriptPlayer:
     """Group the commands of a script into parts. The headers before the first command describe the whole lesson."""
     commands = _commands_with_comments(parse(text))
     if not commands:
-        raise ScriptError(1, Line(N_("a script begins with `stage` or `genesis`")))
+        raise ScriptError(1, Line(N_("a script must begin with `stage` or `genesis`")))
     headers = _headers(commands[0][0])
     parts: list[Part] = []
     story = Words()

@@ -42,12 +42,12 @@ def steps(language: str) -> list[Step]:
     """Return the path. The headings are in the active language."""
     unassigned_steps: dict[str, Step] = {}
     for name, scenario in built_in().items():
-        unassigned_steps[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
+        unassigned_steps[name] = Step("scenario", name, scenario.title.in_language(language), _("Going further"))
     for script in read_lessons():
         # A script without a title is not meant for learners.
         if script.is_lesson:
             unassigned_steps[script.name] = Step(
-                "script", script.name, script.title.in_language(language), _("To go further")
+                "script", script.name, script.title.in_language(language), _("Going further")
             )
     path = [Step("tour", "tour", _("Everything in three minutes"), _("First look"))]
     for lesson in lessons(documents(), language):

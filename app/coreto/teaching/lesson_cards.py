@@ -146,7 +146,7 @@ def read_card(section: list[Block], version: int, check: LineValidator) -> Card:
         shown_before = _moves(moves[:question_index], result.lens)
         del moves[question_index]
     if result.lens in SOCKET_LENSES and (not moves or code_lines(section, "")):
-        raise UnreadableError(_("the lenses Sockets and Bytes need a block `sandbox`, and take no action"), line)
+        raise UnreadableError(_("the Sockets and Bytes tabs need a `sandbox` block, and cannot have an action"), line)
     # Of two script lines, the first is shown beside the question, and the second with the result.
     if version > 2 and len(scripts) > 1:
         shown_before = (_script([scripts.pop(0)], result.lens, check),)
@@ -178,7 +178,7 @@ def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
     results = [(block.line, result) for block in texts if (result := card_result(block))]
     if len(results) > 1:
         second_line, _second_result = results[1]
-        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), second_line)
+        raise UnreadableError(_("this ends a card, but no card was started with `### `"), second_line)
     bold_lines = [block.line for block in texts if block.text.startswith("**")]
     error_line = bold_lines[0] if bold_lines else section[0].line
     if results:
@@ -190,23 +190,23 @@ def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
         if (result_in_newest_format := card_result(block._replace(format=FORMAT))) and result_in_newest_format.lens:
             raise UnreadableError(_needs_format(FORMAT), block.line)
     reason = _(
-        "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
-        "Network, and `coreto guide lesson-format` has more names"
+        "a card must end with its tab in bold, as in `**Log.**`; the tabs are Log, Election, Clocks, Lamport and "
+        "Network, and `coreto guide lesson-format` lists more"
     )
     raise UnreadableError(reason, error_line)
 
 
 def _needs_format(version: int) -> str:
-    return _("this needs the first line {line}", line=f"`<!-- lesson format {version} -->`")
+    return _("to use this, the first line must be {line}", line=f"`<!-- lesson format {version} -->`")
 
 
 def _action(lines: list[NumberedLine], version: int, check: LineValidator) -> tuple[str, ...]:
     for index, (number, line) in enumerate(lines):
         if not line.startswith("> "):
-            reason = _("a line of an action begins with `> `; code to show needs a language, as in ```python")
+            reason = _("each line of an action must begin with `> `; a code sample needs a language, as in ```python")
         elif index >= LINES_MAX or len(line[2:]) > LINE_CHARACTERS_MAX:
             reason = _(
-                "an action has at most {lines} lines of {characters} characters",
+                "an action can have at most {lines} lines of {characters} characters",
                 lines=LINES_MAX,
                 characters=LINE_CHARACTERS_MAX,
             )
@@ -234,8 +234,8 @@ def read_fact(number: int, line: str, version: int) -> Fact:
         value = " ".join(value.lower().split())
     if kind not in FACT_VALUES or not re.fullmatch(FACT_VALUES[kind], _with_any_name(value)):
         reason = _(
-            "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
-            "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lesson-format` has more"
+            "each line of a check must look like `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
+            "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lesson-format` lists more"
         )
         raise UnreadableError(reason, number)
     return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)
@@ -243,17 +243,17 @@ def read_fact(number: int, line: str, version: int) -> Fact:
 
 def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, ...]:
     if len(lines) > FACTS_MAX:
-        raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number)
+        raise UnreadableError(_("a check can have at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number)
     facts = tuple(read_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
         if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
-            raise UnreadableError(_("`vector` needs a sandbox of the lens Vector clocks"), number)
+            raise UnreadableError(_("`vector` needs a sandbox in the Vector clocks tab"), number)
         if (fact.kind in COUNTS) != (card.lens in SOCKET_LENSES):
             raise UnreadableError(
-                _("the lenses Sockets and Bytes, and only they, check counts such as `got ana 1`"), number
+                _("the Sockets and Bytes tabs only check counts such as `got ana 1`, and no other tab can"), number
             )
         if fact.kind not in ("vector", *COUNTS) and (card.script or card.moves):
-            raise UnreadableError(_("a check looks at the cluster, not at a sandbox or a script"), number)
+            raise UnreadableError(_("a check applies to the cluster, not to a sandbox or a script"), number)
         if fact.choice is not None and fact.choice >= len(card.choices):
             raise UnreadableError(_("the card has no choice {letter}", letter=line[0].upper()), number)
     # If only wrong choices had facts, the right answer would be revealed without a test of what it predicts.
@@ -276,7 +276,7 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
         in_flight[people] += {"send": 1, "deliver": -1}.get(verb, 0)
         reason = ""
         if index >= MOVES_MAX:
-            reason = _("a sandbox has at most {limit} moves", limit=MOVES_MAX)
+            reason = _("a sandbox can have at most {limit} moves", limit=MOVES_MAX)
         elif lens == "election-bully":
             if not _BULLY_MOVE.fullmatch(move):
                 reason = _("the moves are `kill s3`, `restart s3`, `cut s3`, `call s3` and `heal`, for s1, s2 and s3")
@@ -285,7 +285,7 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
         elif not _LAMPORT_MOVE.fullmatch(move):
             reason = _("the moves are `event ana`, `send ana bia` and `deliver ana bia`, for ana, bia and caio")
         elif in_flight[people] < 0:
-            reason = _("no such message is on its way")
+            reason = _("no such message is in transit")
         if reason:
             raise UnreadableError(reason, number)
     return tuple(moves)

@@ -182,7 +182,7 @@ def _blocks_under(heading: re.Pattern[str], sections: list[list[Block]], version
     empty list."""
     matching_sections = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
     if version > 2 and len(matching_sections) > 1:
-        raise UnreadableError(_("a lesson has this section only once"), matching_sections[1][0].line)
+        raise UnreadableError(_("a lesson can have this section only once"), matching_sections[1][0].line)
     return matching_sections[0][1:] if matching_sections and version > 2 else []
 
 
@@ -210,21 +210,23 @@ def _check_ending(section: list[Block], version: int) -> None:
         raise UnreadableError(_("this section needs a heading with `## `"), heading.line)
     is_challenge = heading.kind == "##" and match.re is _CHALLENGE_HEADING
     if version < 3 and is_challenge and any(map(is_card_result, section)):
-        reason = _("a challenge needs the first line {line}", line="`<!-- lesson format 3 -->`")
+        reason = _("to use a challenge, the first line must be {line}", line="`<!-- lesson format 3 -->`")
         raise UnreadableError(reason, heading.line)
 
 
 def _challenge_as_card(blocks: list[Block]) -> list[Block]:
     """A challenge is written like a card, with its task as a paragraph instead of a heading."""
     if blocks and (blocks[0].kind != "text" or card_result(blocks[0])):
-        raise UnreadableError(_("a challenge begins with a paragraph that gives the task"), blocks[0].line)
+        raise UnreadableError(_("a challenge must begin with a paragraph that states the task"), blocks[0].line)
     return [blocks[0]._replace(kind="###"), *blocks[1:]] if blocks else []
 
 
 def _challenge(section: list[Block], check: LineValidator) -> Card:
     card = read_card(section, section[0].format, check)
     if not card.facts or card.choices or card.script:
-        raise UnreadableError(_("a challenge needs a block `check`, and has no choices and no script"), section[0].line)
+        raise UnreadableError(
+            _("a challenge needs a `check` block, and cannot have choices or a script"), section[0].line
+        )
     return card
 
 
@@ -232,7 +234,7 @@ def _sections(blocks: list[Block], version: int) -> list[list[Block]]:
     """Return the blocks in groups that each begin with a heading."""
     if not blocks or blocks[0].kind != "#":
         raise UnreadableError(
-            _("a lesson begins with its title, such as `# Elections`"), blocks[0].line if blocks else 1
+            _("a lesson must begin with its title, such as `# Elections`"), blocks[0].line if blocks else 1
         )
     sections: list[list[Block]] = []
     for block in blocks:
@@ -245,11 +247,11 @@ def _sections(blocks: list[Block], version: int) -> list[list[Block]]:
     challenge = _blocks_under(_CHALLENGE_HEADING, sections, version)
     for block in (block for section in sections if section[0].kind != "###" for block in section):
         if block.kind == "text" and card_result(block) is not None and block not in challenge:
-            raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), block.line)
+            raise UnreadableError(_("this ends a card, but no card was started with `### `"), block.line)
     if not cards:
-        raise UnreadableError(_("the lesson has no card: begin one with `### ` and a sentence"), blocks[-1].line)
+        raise UnreadableError(_("the lesson has no cards: start one with `### ` and a sentence"), blocks[-1].line)
     if len(cards) > CARDS_MAX:
-        raise UnreadableError(_("a lesson has at most {limit} cards", limit=CARDS_MAX), cards[CARDS_MAX][0].line)
+        raise UnreadableError(_("a lesson can have at most {limit} cards", limit=CARDS_MAX), cards[CARDS_MAX][0].line)
     return sections
 
 
@@ -292,4 +294,4 @@ def _check_roles(on_cards: list[Block], around_cards: list[Block]) -> None:
             raise UnreadableError(reason, number)
     for block in around_cards:
         if any(role in DEFAULT_SERVERS_BY_ROLE for role in roles_in(block.text)):
-            raise UnreadableError(_("a role in braces gets its names only on a card"), block.line)
+            raise UnreadableError(_("a role in braces can only be used on a card"), block.line)

@@ -42,7 +42,7 @@ class MonitoringSink:
     def _violated(self, violation: Violated) -> None:
         self._sink(violation)
         number = next(self._numbers)
-        self._alarm(_("A rule is broken: {what}", what=describe_violation(violation)))
+        self._alarm(_("A rule was violated: {what}", what=describe_violation(violation)))
         self._ring.record(violation)
         if number <= DUMPS_MAX:
             self._dump(_free_name(self._folder), self._ring)
@@ -51,7 +51,7 @@ class MonitoringSink:
         try:
             file = JournalFile(path, self._header, self._alarm)
         except OSError as error:
-            self._alarm(_("The journal {file} cannot be written any more: {reason}", file=path, reason=error.strerror))
+            self._alarm(_("The journal {file} can no longer be written: {reason}", file=path, reason=error.strerror))
             return
         for event in ring.events():
             file.record(event)

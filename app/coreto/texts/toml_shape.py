@@ -126,14 +126,14 @@ def _bound_differences(value: object, annotations: Sequence[object], key: Key) -
     for meta in (annotation for annotation in annotations if isinstance(annotation, msgspec.Meta)):
         if isinstance(value, int | float):
             if meta.ge is not None and value < meta.ge:
-                yield key, _("write {limit} or more, not {value}", limit=meta.ge, value=_describe_value(value))
+                yield key, _("must be {limit} or more, not {value}", limit=meta.ge, value=_describe_value(value))
             if meta.le is not None and value > meta.le:
-                yield key, _("write {limit} or less, not {value}", limit=meta.le, value=_describe_value(value))
+                yield key, _("must be {limit} or less, not {value}", limit=meta.le, value=_describe_value(value))
         elif isinstance(value, str | list | dict):
             if len(value) < (meta.min_length or 0):
-                yield key, _("this is too short: the least length is {limit}", limit=meta.min_length)
+                yield key, _("too short: the minimum length is {limit}", limit=meta.min_length)
             if meta.max_length is not None and len(value) > meta.max_length:
-                yield key, _("this is too long: the greatest length is {limit}", limit=meta.max_length)
+                yield key, _("too long: the maximum length is {limit}", limit=meta.max_length)
 
 
 def _toml_type(expected_type: TypeHint) -> type:

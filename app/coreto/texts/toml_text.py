@@ -206,9 +206,9 @@ def _cause(message: str, rest: str) -> str:
     if rest and not rest[0].isprintable():
         return _("remove the invisible character U+{code} from this line", code=f"{ord(rest[0]):04X}")
     if message.startswith("Unclosed"):
-        return _("separate the items with commas, and write each text in quotes")
+        return _("separate the items with commas, and put each string in quotes")
     if message.startswith("Invalid initial character") and rest[:1] in ("", "}"):
-        return _("a table in braces is written on one line, without a comma after its last item")
+        return _("a table in braces must be on one line, with no trailing comma")
     return ""
 
 
@@ -221,7 +221,7 @@ def _suggestion(line: str, message: str) -> str:
     if entry := _ENTRY.match(line):
         return _better_entry(entry[1], entry[2])
     if message.startswith("Invalid value"):
-        return _("separate the items with commas, and write each text in quotes")
+        return _("separate the items with commas, and put each string in quotes")
     # The forms of other formats and of flags: `servers: 3`, `servers 3` and `--servers 3`.
     if pair := re.fullmatch(r"\s*-*([A-Za-z][\w-]*)(?::\s+|:(?=\d)|\s+(?=\S+\s*$))(\S.*?)\s*", line):
         return _("write it this way: {line}", line=excerpt(f"{pair[1]} = {_as_value(pair[2])}", _SHOWN_LINE_MAX))
@@ -233,7 +233,7 @@ def _better_entry(key: str, value: str) -> str:
     if not value or value.startswith("#"):
         return _("the value is missing")
     if value.startswith("[") and not _is_value(value):
-        return _("separate the items with commas, and write each text in quotes")
+        return _("separate the items with commas, and put each string in quotes")
     if value.startswith(('"', "'")) and not _is_value(value):
         if value.endswith('\\"'):
             return _("text that contains \\ needs single quotes (for example: 'C:\\Users\\ana')")

@@ -128,7 +128,7 @@ def reason_of(error: OSError) -> str:
     if isinstance(error, IsADirectoryError):
         return _("it is a folder")
     if isinstance(error, PermissionError):
-        return _("you have no permission to open it")
+        return _("you don't have permission to open it")
     return error.strerror or str(error)
 
 

@@ -53,14 +53,14 @@ SENTENCES: dict[Variant, str] = {
     ),
     (ev.PreVoteEnded, "yielded"): N_("{who} withdraws in favour of {higher}, which has a higher rank"),
     (ev.PreVoteEnded, "runs_fit"): N_(
-        "{who} runs for coordinator: it is the highest rank that is fit (unfit: {unfit})"
+        "{who} runs for coordinator: it is the highest-ranked fit server (unfit: {unfit})"
     ),
     (ev.PreVoteEnded, "yielded_unfit"): N_("{who} is unfit, and withdraws in favour of {higher}"),
     (ev.PreVoteEnded, "denied"): N_(
         "{who} loses the pre-vote and does not run for coordinator: {denied} heard from a coordinator"
     ),
     (ev.PreVoteEnded, "unreached"): N_(
-        "{who} does not win the pre-vote: it got no answer from a majority (answers: {answered})"
+        "{who} does not win the pre-vote: fewer than a majority replied (replies: {answered})"
     ),
     (ev.Promised, ""): N_(
         "{who} accepts epoch {epoch}, proposed by {candidate}, and promises to refuse earlier epochs"
@@ -68,11 +68,10 @@ SENTENCES: dict[Variant, str] = {
     (ev.PromiseRefused, ""): N_("{who} refuses epoch {epoch}, proposed by {candidate}: {why}"),
     (ev.RoleChanged, "candidate"): N_("{who} proposes epoch {epoch} and asks the voters for their promises: {why}"),
     (ev.RoleChanged, "establishing"): N_(
-        "{who} has the promises of {backers} for epoch {epoch}, and writes its noop (an entry without effect) as entry "
-        "{index}"
+        "{who} has promises from {backers} for epoch {epoch}, and writes its noop (an empty entry) as entry {index}"
     ),
     (ev.RoleChanged, "coordinator"): N_(
-        "{who} is the coordinator in epoch {epoch}: its noop, entry {index}, is on the disks of a majority"
+        "{who} is the coordinator in epoch {epoch}: a majority has written its noop, entry {index}, to disk"
     ),
     (ev.RoleChanged, "follows"): N_("{who} follows {coordinator} in epoch {epoch}"),
     (ev.RoleChanged, ""): N_("{who} steps down in epoch {epoch}: {why}"),
@@ -86,8 +85,8 @@ SENTENCES: dict[Variant, str] = {
         "is longer than usual, because last time it did not stay coordinator for long"
     ),
     (ev.HandoverChanged, "asked"): N_("{asker} asks to take over: it has a higher rank, and its log is up to date"),
-    (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker}, and accepts no more writes"),
-    (ev.HandoverChanged, "offered"): N_("{who} offers its role to {asker}, the highest rank that is ready"),
+    (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker} and stops accepting writes"),
+    (ev.HandoverChanged, "offered"): N_("{who} offers its role to {asker}, the highest-ranked server that is ready"),
     (ev.HandoverChanged, "told"): N_("{who} asks {asker}, whose log is complete, to run for coordinator now"),
     (ev.HandoverChanged, "in_vain"): N_("{who} stays coordinator: {asker} did not take over in time"),
     (ev.FitnessChanged, ""): N_("{who} has recovered"),
@@ -112,38 +111,36 @@ SENTENCES: dict[Variant, str] = {
     (ev.VoterMissing, ""): N_("{voter} has not answered the coordinator for a minute"),
     (ev.ServerLost, ""): N_("the broker no longer sends requests to {who}: {why}"),
     (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
-    (ev.BrokerOpened, ""): N_("the broker starts to forward writes, at entry {start} of the log"),
+    (ev.BrokerOpened, ""): N_("the broker starts forwarding writes at log entry {start}"),
     (ev.MembersChanged, ""): N_("{who} proposes the voters {voters}"),
-    (ev.PublicationsReceived, ""): N_("{who} receives message {span} of the topic {topic}"),
-    (ev.PublicationsReceived, "more"): N_("{who} receives messages {span} of the topic {topic}"),
+    (ev.PublicationsReceived, ""): N_("{who} receives message {span} on topic {topic}"),
+    (ev.PublicationsReceived, "more"): N_("{who} receives messages {span} on topic {topic}"),
     (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),
     (ev.ClusterRefused, "older"): N_("{who} refuses a server that runs an older version"),
     (ev.ClusterRefused, "more"): N_("{who} refuses a server from another cluster ({other})"),
-    (ev.Violated, ""): N_("a rule is broken: {why}"),
+    (ev.Violated, ""): N_("a rule was violated: {why}"),
     (ev.JournalFull, ""): N_("the journal has reached its maximum size ({bytes} bytes)"),
     (ev.AddressChanged, ""): N_("this machine no longer has the address {former}"),
     (ev.AddressChanged, "more"): N_("this machine's address is now {host} (it was {former})"),
     (ev.DiskRoom, ""): N_("the disk that holds {folder} has {room} MB left"),
-    (ev.FilesScarce, ""): N_("{who} refuses connections: only {most} files may be open"),
+    (ev.FilesScarce, ""): N_("{who} refuses connections: the open file limit is {most}"),
     (ev.ClockCorrected, ""): N_("{who} corrects its clock by {shift}, {why}"),
     (ev.ClockJumped, ""): N_(
         "this machine's clock jumped by {jump}: the machine was asleep, or somebody changed the time"
     ),
-    (ev.ClockJumped, "more"): N_("{who} adjusts its clock by {jump}, because the clock of its machine jumped"),
-    (ev.ClockSet, ""): N_("somebody changes the clock of {who} by {shift}"),
-    (ev.ClockSet, "more"): N_("somebody at {by} changes the clock of {who} by {shift}"),
+    (ev.ClockJumped, "more"): N_("{who} adjusts its clock by {jump} because its machine's clock jumped"),
+    (ev.ClockSet, ""): N_("somebody changes {who}'s clock by {shift}"),
+    (ev.ClockSet, "more"): N_("somebody at {by} changes {who}'s clock by {shift}"),
     (ev.Sent, ""): N_("{who} sends to {peer}: {cargo}"),
     (ev.Received, ""): N_("{who} receives from {peer}: {cargo}"),
-    (ev.HostSeen, ""): N_("{who} seems to have the role {its_role}: {why}"),
-    (ev.HostSeen, "corrected"): N_("{who} has the role {its_role}: {why}"),
+    (ev.HostSeen, ""): N_("{who} seems to be a {its_role}: {why}"),
+    (ev.HostSeen, "corrected"): N_("{who} has the {its_role} role: {why}"),
     (ev.HostSeen, "unknown"): N_("the role of {who} is unknown: {why}"),
-    (ev.Inferred, "lamport"): N_("the field {value} is taken as the Lamport value: {why}"),
+    (ev.Inferred, "lamport"): N_("the field {value} is treated as the Lamport timestamp: {why}"),
     (ev.Inferred, "unknown"): N_("the Lamport field is unknown: {why}"),
-    (ev.Inferred, "format"): N_("the format is taken to be {value}: {why}"),
+    (ev.Inferred, "format"): N_("the format is assumed to be {value}: {why}"),
     (ev.CoordinatorNamed, ""): N_("{who} announces itself on the topic {topic}, and seems to be the coordinator"),
-    (ev.CoordinatorNamed, "more"): N_(
-        "{who} names {coordinator} on the topic {topic}, which seems to be the coordinator"
-    ),
+    (ev.CoordinatorNamed, "more"): N_("on topic {topic}, {who} names {coordinator}, which seems to be the coordinator"),
     (ev.Logged, ""): N_("{who} prints: {text}"),
     (ev.Applied, ""): N_("{who} applies entries {first} to {last}"),
     (ev.LogChanged, ""): N_("{who} has entries up to {last}: on disk up to {durable}, committed up to {commit}"),
@@ -189,7 +186,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.SnapshotChanged, "progress"): (N_("receives a snapshot"), "{kilobytes} kB"),
     (ev.SnapshotChanged, "installed"): (N_("snapshot installed"),),
     (ev.SnapshotChanged, "abandoned"): (N_("snapshot dropped"),),
-    (ev.VoterMissing, ""): (N_("voter does not answer"), "{voter}"),
+    (ev.VoterMissing, ""): (N_("voter not responding"), "{voter}"),
     (ev.ServerLost, ""): (N_("no more requests"), N_("for {who}")),
     (ev.ServerListed, ""): (N_("adds {who} to the list"), N_("rank {rank}")),
     (ev.BrokerOpened, ""): (N_("forwards writes"), N_("from entry {start}")),
@@ -415,7 +412,7 @@ def _describe_clock_round(event: ev.ClockRound) -> str:
     fields = {"who": event.name, "number": event.round, "count": len(event.clocks), "names": ", ".join(excluded)}
     if not event.agreed:
         return _(
-            "{who} compared {count} clocks in round {number}: no majority of them agreed, so none was corrected",
+            "{who} compared {count} clocks in round {number}: no majority agreed, so none was corrected",
             **fields,
         )
     if excluded:

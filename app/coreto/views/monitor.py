@@ -45,11 +45,11 @@ REPORTED_MAX = 10
 
 SENTENCES = {
     "lamport": N_(
-        "{who} received {kind} from {peer} (message {message}) with Lamport value {first}, but after that its own "
+        "{who} received {kind} from {peer} (message {message}) with Lamport timestamp {first}, but after that its own "
         "clock was at {second}: it must be at least {first}."
     ),
     "rising": N_(
-        "The Lamport clock of {who} read {second} and then {first} ({message}): it must never go back while the "
+        "{who}'s Lamport clock read {second} and then {first} ({message}): it must never go backwards while the "
         "program is running."
     ),
     "epoch": N_("{who} and {peer} both became coordinator of epoch {first} ({message})."),
@@ -59,8 +59,8 @@ SENTENCES = {
     ),
     "order": N_("{who} and {peer} applied different commands at entry {first} ({kind}, {message})."),
     "offset": N_(
-        "After a Berkeley round, the clocks of {who} and {peer} differ by {first} s ({message}); at most {second} s "
-        "are allowed."
+        "After a Berkeley round, the clocks of {who} and {peer} differ by {first} s ({message}); the limit is "
+        "{second} s."
     ),
 }
 

@@ -86,4 +86,4 @@ def inference_legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[
     fields = [event for event in events if isinstance(event, ev.Inferred) and event.what == "lamport"]
     if fields and fields[-1].value:
         field = fields[-1].value if fields[-1].corrected else f"≈ {fields[-1].value}"
-        yield _("The numbers are the Lamport values in the field {field}, as their authors sent them.", field=field)
+        yield _("The numbers are the Lamport timestamps in the {field} field, exactly as sent.", field=field)

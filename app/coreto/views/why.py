@@ -67,7 +67,7 @@ def why_confirmed_coordinator(events: Sequence[Event], name: str, number: int) -
     present = _("{who} is the coordinator, in epoch {epoch}.", who=name, epoch=epoch_name(number, name))
     election = _election_of(events, name, number)
     if election is None:
-        return " ".join([present, _("The journal of this machine does not have its election.")]), []
+        return " ".join([present, _("Its election is not in this machine's journal.")]), []
     established = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
     rivals = [event.name for event in established if event.epoch == number and event.name != name]
     remarks = [explain_equal_epoch_numbers(rivals[-1], name, number)] if rivals else []
@@ -199,7 +199,7 @@ def _why_announced(events: Sequence[Event]) -> tuple[str, Chain]:
     the faults, stops and starts since the first of them."""
     changes = changes_of_coordinator(events)
     if not changes:
-        return _("No announcement of a coordinator was seen."), []
+        return _("No coordinator announcement was seen."), []
     since = changes[-2].time if len(changes) > 1 else 0.0
     chain: Chain = [
         event
@@ -280,7 +280,7 @@ def _search_for_coordinator(events: Sequence[Event], name: str) -> Chain:
 def introduce_history(chain: Chain, *, is_running: bool) -> str:
     """Return the sentence that stands before the result of `history_of`."""
     if not chain:
-        return _("The journal records no failure or suspicion of this program.")
+        return _("The journal has no record of this program failing or being suspected.")
     return _("What happened to it before:") if is_running else _("What happened to it:")
 
 
@@ -454,10 +454,10 @@ def _happened_to(event: Event, name: str, *, runs_here: bool) -> bool:
 
 def _describe_entry(applied: Sequence[ev.Applied], index: int) -> str:
     if not applied:
-        return _("Entry {index} of the log has not been applied yet. What has happened to it so far:", index=index)
+        return _("Log entry {index} has not been applied yet. What has happened to it so far:", index=index)
     entry = entry_at(applied[0], index)
     return _(
-        "Entry {index} of the log is of type {kind}, with Lamport value {stamp}. How it got this position:",
+        "Log entry {index} is of type {kind}, with Lamport timestamp {stamp}. How it got this position:",
         index=index,
         kind=entry.kind,
         stamp=entry.stamp,
@@ -517,7 +517,7 @@ def _acknowledgement_steps(events: Iterable[Event], writer: str) -> list[tuple[E
 
 def _stream_read_steps(events: Iterable[Event]) -> list[tuple[Event, str]]:
     return [
-        (event, _("{who} reads the entry in the stream: NATS has stored it", who=event.lane))
+        (event, _("{who} reads the entry from the stream: NATS has stored it", who=event.lane))
         for event in events
         if isinstance(event, ev.Received) and event.peer == STREAM
     ]

@@ -180,24 +180,24 @@ def _describe(event: Event) -> str:
     match event:
         case ev.PreVoteEnded(outcome="runs", higher=(), unfit=(), answered=answered) if answered:
             return _(
-                "{who} is a candidate: nobody that answers ({names}) has a higher rank",
+                "{who} is a candidate: no responding server ({names}) has a higher rank",
                 who=event.name,
                 names=_names(answered),
             )
         case ev.PreVoteEnded(outcome="runs", higher=(), unfit=()):
             return _("{who} runs for coordinator", who=event.name)
         case ev.PreVoteEnded(outcome="unreached"):
-            return _("{who} cannot run for coordinator: no majority answers it", who=event.name)
+            return _("{who} cannot run for coordinator: it can't reach a majority", who=event.name)
         case ev.PreVoteEnded(outcome="denied"):
             return _(
-                "{who} does not run: the coordinator is still heard at {names}",
+                "{who} does not run: {names} can still hear from the coordinator",
                 who=event.name,
                 names=_names(event.denied),
             )
         case ev.RoleChanged(state="candidate"):
             return _("{who} asks for votes", who=event.name)
         case ev.RoleChanged(state="establishing"):
-            return _("{who} has the votes of a majority: {names}", who=event.name, names=_names(event.backers))
+            return _("{who} has a majority of the votes: {names}", who=event.name, names=_names(event.backers))
         case ev.RoleChanged(state="coordinator"):
             epoch = epoch_name(event.epoch, event.name)
             return _("{name} is the coordinator in epoch {epoch}", name=event.name, epoch=epoch)

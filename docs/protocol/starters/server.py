@@ -188,7 +188,7 @@ news.connect(PROXY)
 ADDRESS = f"tcp://127.0.0.1:{peers.bind_to_random_port('tcp://127.0.0.1')}"
 threading.Thread(target=answer, args=(peers, serve_server), daemon=True).start()
 while not (mine := ask(REFERENCE, "rank", user=NAME, address=ADDRESS)):
-    print("the reference does not answer:", REFERENCE)
+    print("the reference is not responding:", REFERENCE)
 look_around(news)
 clients.connect(BROKER)
 threading.Thread(target=answer, args=(clients, serve_client), daemon=True).start()

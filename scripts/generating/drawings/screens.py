@@ -195,7 +195,7 @@ def killed_while_typing(folder: Path) -> None:
             ana.writes("typed while it")
             bia.types("/kill s3")
             bia.waits("s3 was killed")
-            ana.waits("2 of 3 servers are alive now.")
+            ana.waits("2 of 3 servers are alive.")
             ana.waits("2/3 alive")
             time.sleep(SETTLE_SECONDS)
             ana.waits("ana> typed while it")

@@ -47,4 +47,4 @@ def test_machine_without_encryption_fails_the_selftest_before_a_cluster_starts(m
     assert selftest.run(argparse.Namespace(json=True, lang="en", processes=False)) == 1
     data = json.loads(capsys.readouterr().out)
     assert data["passed"] is False
-    assert "Encryption fails" in data["missing"]
+    assert "Encryption does not work" in data["missing"]

@@ -303,7 +303,7 @@ def test_recovery_with_an_intact_majority_is_refused(data):
 def test_needless_recovery_says_what_it_does_and_where_the_users_files_went(data):
     (data / "servers/notes.txt").write_text("mine")
     said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
-    assert "a new cluster is made anyway" in said
+    assert "a new cluster will be created anyway" in said
     assert f"were moved to {data / 'servers.old-1'}" in said
     assert (data / "servers.old-1/notes.txt").read_text() == "mine"
 

@@ -32,7 +32,7 @@ def test_lesson_is_played_to_its_end():
 
 def test_lesson_shows_a_violation_if_its_protocol_rule_is_removed():
     finished = run("play", LESSON, "--lang", "pt", commands="without\nback\nwith\n")
-    assert "Isto nunca pode acontecer: uma entrada que já estava confirmada é apagada." in finished.stdout
+    assert "Isto nunca pode acontecer: uma entrada já confirmada foi apagada." in finished.stdout
 
 
 @pytest.mark.parametrize(

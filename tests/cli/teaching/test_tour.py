@@ -63,7 +63,7 @@ def test_tour_pauses_after_each_text_except_in_fast_mode(monkeypatch):
 
 @pytest.mark.parametrize(
     ("offsets", "words"),
-    [((0.0, 0.01), "left the wrong clock out"), ((2.5, 2.51), "on a wrong time"), ((0.0, 5.0), "not yet brought")],
+    [((0.0, 0.01), "left the wrong clock out"), ((2.5, 2.51), "on the wrong time"), ((0.0, 5.0), "not synchronized")],
 )
 def test_sentence_about_the_clocks_says_what_they_show(offsets, words):
     assert words in correction_sentence({f"s{number}": (offset, 0.001) for number, offset in enumerate(offsets)})

@@ -55,8 +55,8 @@ def test_summary_says_who_is_who_and_marks_what_is_inferred(ran, capture):
     assert any(line.startswith("broker 10.0.0.2 ≈ broker DEALER :5556, ROUTER :5555") for line in lines)
     assert "Format: MessagePack" in lines
     assert any(line.startswith("Lamport field: ≈ tick") for line in lines)
-    assert "Coordinator: ≈ beta (by the latest announcement)" in lines
-    assert "+2.7s ana got no reply to its request “history”: alfa went down or closed the connection." in lines
+    assert "Coordinator: ≈ beta (per the latest announcement)" in lines
+    assert "+2.7s ana got no reply to its “history” request: alfa went down or closed the connection." in lines
     assert "alfa saiu do ar ou fechou a conexão" in ran("tap", capture, "--lang", "pt").out
 
 
@@ -116,17 +116,17 @@ def test_file_that_is_no_capture_gets_one_sentence(ran, tmp_path, words, content
 
 def test_cut_off_capture_is_still_summarised_and_drawn(ran, capture):
     capture.write_bytes(capture.read_bytes()[:-30])
-    assert re.search(r"≈ beta.*cut off after packet", ran("tap", capture).out, re.DOTALL)
+    assert re.search(r"≈ beta.*truncated after packet", ran("tap", capture).out, re.DOTALL)
     drawn = ran("diagram", capture)
-    assert ("bia" in drawn.out, drawn.err.count("cut off")) == (True, 1)
+    assert ("bia" in drawn.out, drawn.err.count("truncated")) == (True, 1)
 
 
 def test_capture_without_zeromq_says_so(ran, capture):
     wire = Wire()
     wire.tcp("10.0.0.1", "10.0.0.2", 80)[0].write(b"GET / HTTP/1.1\r\n")
     capture.write_bytes(pcap(wire.packets))
-    assert "No ZeroMQ message was found. Packets read: 3." in ran("tap", capture).out
-    assert "not ZeroMQ: 1" in ran("diagram", capture, status=1).err
+    assert "No ZeroMQ messages were found. Packets read: 3." in ran("tap", capture).out
+    assert "Non-ZeroMQ connections: 1" in ran("diagram", capture, status=1).err
 
 
 def test_views_say_nothing_of_our_own_protocol_and_draw_no_broker_that_does_not_exist(ran, capture):
@@ -142,7 +142,7 @@ def test_views_say_nothing_of_our_own_protocol_and_draw_no_broker_that_does_not_
         shown = ran(*words, capture).out
         assert not OURS.search(shown)
         assert not re.search("broker|proxy", shown)
-    assert "No announcement" in ran("diagram", capture, "--around", "coordinator", status=1).err
+    assert "No coordinator announcement" in ran("diagram", capture, "--around", "coordinator", status=1).err
 
 
 def test_diagram_shows_the_announcement_a_channel_or_a_kind(ran, capture):
@@ -160,7 +160,7 @@ def test_value_that_fell_is_drawn(ran, capture):
     system.clocks["ana"] = 0
     system.request("ana", "alfa", "list")
     capture.write_bytes(pcap(system.wire.packets))
-    assert re.search(r"\(1\) list.*\*\*\* The Lamport value of ana fell", ran("diagram", capture).out, re.DOTALL)
+    assert re.search(r"\(1\) list.*\*\*\* ana's Lamport timestamp dropped", ran("diagram", capture).out, re.DOTALL)
 
 
 def test_plot_has_the_clocks_reply_times_and_rates_of_a_capture(ran, capture):
@@ -213,7 +213,7 @@ def test_summary_shortens_long_lists_and_gives_each_cure_once(ran, capture):
     capture.write_bytes(pcap(system.wire.packets))
     shown = ran("tap", capture).out
     assert (shown.count("≈ client"), shown.count("its PUSH socket"), shown.count("→")) == (12, 4, 1)
-    assert ("which --json lists: 30." in shown, "36 more of this kind" in shown) == (True, True)
+    assert ("(listed by --json): 30." in shown, "36 more of this kind" in shown) == (True, True)
 
 
 def test_text_of_strangers_stays_text(ran, capture):

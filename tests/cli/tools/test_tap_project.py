@@ -95,7 +95,7 @@ def test_commands_report_exits_unknown_names_and_mistakes(engine, tmp_path):
     port = free_base_port()
     with Tapping(project(tmp_path, LOOKING.format(port=port)), tmp_path, "--no-page", "--publish") as tap:
         assert sorted(column(tap.wait_for("/findings", lambda rows: len(rows) >= 2), "text")) == [
-            "other-name looks for the host name “brokre”, which does not resolve.",
+            "other-name cannot resolve the host name “brokre”.",
             "short-lived exited with status 4.",
         ]
         assert column(tap.ask("status")["rows"], "state") == ["running", "exited", "running"]
@@ -180,7 +180,7 @@ def test_refused_project_and_failed_build_say_why(engine, tmp_path):
     (folder / "Dockerfile").write_text("FROM python:3.11-slim\nRUN printf '\\033[2Jgone-%s\\n' 7 && false\n")
     done = run("tap", folder, "--lang", "en")
     assert (done.returncode, "gone-7" in done.stderr, "\x1b" in done.stderr) == (1, True, False)
-    assert done.stderr.endswith("The image of web could not be built or downloaded.\n")
+    assert done.stderr.endswith("The image for web could not be built or downloaded.\n")
 
 
 def test_without_docker_one_sentence(tmp_path):

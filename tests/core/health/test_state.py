@@ -37,50 +37,75 @@ def slow(seconds, **causes):
 @pytest.mark.parametrize(
     ("seen", "report", "condition", "verdict"),
     [
-        (observed(), {}, "healthy", "The chat works: 3 of 3 servers answer. It survives"),
+        (observed(), {}, "healthy", "The chat works: 3 of 3 servers are responding. It can survive"),
         (
             observed(stopped=["s1"]),
             {"states": {"s1": "killed"}},
             "degraded",
-            "The chat works: 2 of 3 servers are a majority. One more failure stops it.",
+            "The chat works: 2 of 3 servers are a majority. One more failure will stop it.",
         ),
-        (observed(), {"cuts": (("s1", "s2"),)}, "healthy", "3 of 3 servers answer. One more failure can stop it."),
-        (observed(), {"cuts": (("s1", "s3"),)}, "degraded", "2 of 3 servers are a majority. One more failure can stop"),
-        (observed(), {"cuts": (("s1", "s3"), ("s3", "s2"))}, "electing", "The chat waits"),
+        (
+            observed(),
+            {"cuts": (("s1", "s2"),)},
+            "healthy",
+            "3 of 3 servers are responding. One more failure could stop it.",
+        ),
+        (
+            observed(),
+            {"cuts": (("s1", "s3"),)},
+            "degraded",
+            "2 of 3 servers are a majority. One more failure could stop",
+        ),
+        (observed(), {"cuts": (("s1", "s3"), ("s3", "s2"))}, "electing", "The chat is on hold"),
         (
             observed(),
             {"states": {"s1": "killed"}, "cuts": (("s2", "s3"),)},
             "refused",
-            "largest group in contact has 1",
+            "largest connected group has 1",
         ),
-        (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "The chat fails through the broker"),
+        (observed(), {"cuts": (("broker", "s3"),)}, "misrouted", "Messages sent through the broker are failing"),
         (observed(), {"cuts": (("broker", "s3"), ("s3", "broker"))}, "healthy", "The chat works"),
         (observed([]), {"disk_delays": dict.fromkeys(VOTERS, 3.0)}, "degraded", "wait for s1, s2, s3."),
-        (observed(), {"states": {"proxy": "killed"}}, "degraded", "only for Coreto's own clients. The proxy does not"),
+        (observed(), {"states": {"proxy": "killed"}}, "degraded", "only for Coreto's own clients. The proxy is not"),
         (observed(reaches_proxy=False), {}, "degraded", "only for Coreto's own clients. The proxy is cut off"),
-        (observed(["s3"], copies=HEARD, without_proxy=["s1"]), {}, "degraded", "s1, but the coordinator reaches it."),
+        (observed(["s3"], copies=HEARD, without_proxy=["s1"]), {}, "degraded", "s1, but the coordinator can reach it."),
         (
             slow(0.31, s1="links", s2="disk"),
             {},
             "healthy",
-            "them. A write takes about 300 ms: slow disk at s2; slow links",
+            "them. A write takes about 300 ms: slow disk on s2; slow links",
         ),
-        (on_wifi(0.2, s1=("links", 0.45, 0.2)), {}, "healthy", "about 200 ms: slow links at s1, s2, s3. All 3 have"),
-        (on_wifi(0.6, s1=("links", 1.2, 0.6)), {}, "degraded", "The chat works slowly."),
-        (on_wifi(0.2, s1=("links", 1.5, 0.2)), {}, "degraded", "s1 is unfit: its links are slow (1500 ms a write, 200"),
+        (on_wifi(0.2, s1=("links", 0.45, 0.2)), {}, "healthy", "about 200 ms: slow links on s1, s2, s3. All 3 have"),
+        (on_wifi(0.6, s1=("links", 1.2, 0.6)), {}, "degraded", "The chat works, but slowly."),
+        (on_wifi(0.2, s1=("links", 1.5, 0.2)), {}, "degraded", "s1 is unfit: its links are slow (1500 ms/write, 200"),
         (on_wifi(0.2, s1=("links", 0.3, 0.01)), {}, "degraded", "s1 is unfit"),
         (on_wifi(0.2, s1=("disk", 0.45, 0.2)), {}, "degraded", "s1 is unfit"),
-        (observed(slow_writes=None), {"disk_delays": dict.fromkeys(VOTERS, 5.0)}, "degraded", "The chat stalls"),
-        (slow(0.9, s1="disk", s2="disk"), {}, "degraded", "The chat works slowly."),
-        (slow(3.0, s3="disk"), {}, "degraded", "The chat works slowly. Messages may time out while they wait for s3."),
-        (slow(5.0, s3="disk"), {}, "degraded", "The chat stalls"),
+        (observed(slow_writes=None), {"disk_delays": dict.fromkeys(VOTERS, 5.0)}, "degraded", "The chat is stalling"),
+        (slow(0.9, s1="disk", s2="disk"), {}, "degraded", "The chat works, but slowly."),
+        (
+            slow(3.0, s3="disk"),
+            {},
+            "degraded",
+            "The chat works, but slowly. Messages may time out while they wait for s3.",
+        ),
+        (slow(5.0, s3="disk"), {}, "degraded", "The chat is stalling"),
         (observed(slow_writes=7), {}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0}}, "healthy", "The chat works"),
         (observed(), {"disk_delays": {"s1": 3.0, "s2": 3.0}}, "degraded", "wait for s1, s2."),
-        (observed(), {"disk_delays": {"s3": 3.0}}, "degraded", "The chat works slowly. Messages may time out while"),
-        (observed(), {"disk_delays": {"s3": 5.0}}, "degraded", "The chat stalls"),
+        (
+            observed(),
+            {"disk_delays": {"s3": 3.0}},
+            "degraded",
+            "The chat works, but slowly. Messages may time out while",
+        ),
+        (observed(), {"disk_delays": {"s3": 5.0}}, "degraded", "The chat is stalling"),
         (observed(["s1"], no_quorum=True), {}, "refused", "The chat has stopped here"),
-        (replace(observed(), broker="silent"), {"states": {"proxy": "paused"}}, "unsent", "The proxy does not answer"),
+        (
+            replace(observed(), broker="silent"),
+            {"states": {"proxy": "paused"}},
+            "unsent",
+            "The proxy is not responding",
+        ),
         (
             observed(),
             {"warnings": (DiskRoom(role="cluster", folder="d", free=0, state="full"),)},
@@ -111,10 +136,7 @@ def test_removed_server_that_is_still_listed_is_neither_learner_nor_external():
 
 def test_silent_voter_is_down_if_it_has_reported_why_but_not_once_it_answers_again():
     stops = {"s1": Halted(role="server", name="s1", reason="the disk is full")}
-    assert (
-        "s1 has stopped by itself: the disk is full."
-        in status_of(state_of(observed(["s2", "s3"]), stops=stops)).verdict
-    )
+    assert "s1 has halted: the disk is full." in status_of(state_of(observed(["s2", "s3"]), stops=stops)).verdict
     assert state_of(observed(), stops=stops).stops == {}
 
 
@@ -123,7 +145,7 @@ def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
     blank = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=0))
     health = status_of(state_of(replace(seen, statuses={**seen.statuses, "s1": blank}), {"s2": "killed"}))
     assert [server.state for server in health.servers] == ["alive", "killed", "alive"]
-    assert "the largest group in contact has 1. s1 came back with a blank disk" in health.verdict
+    assert "the largest connected group has 1. s1 came back with a blank disk" in health.verdict
     assert "have their data" in health.problems[0]
 
 
@@ -137,7 +159,7 @@ def test_older_copies_lead_to_recover_only_if_the_rest_is_no_majority(reason):
 
     stopped, working = verdict(observed(["s1"], no_quorum=True), "s2", "s3"), verdict(observed(["s2", "s3"]), "s1")
     assert "missing on s2, s3" in stopped
-    assert "`coreto recover --new-cluster --data FOLDER` on the machine of s1" in stopped
+    assert "`coreto recover --new-cluster --data FOLDER` on s1's machine" in stopped
     assert "coreto reset" not in stopped
     assert "coreto reset" in working
     assert "coreto recover" not in working
@@ -145,7 +167,7 @@ def test_older_copies_lead_to_recover_only_if_the_rest_is_no_majority(reason):
 
 def test_stopped_learner_keeps_the_spelling_of_its_name():
     stops = {"lab-04": Halted(role="server", name="lab-04", reason="the disk is full")}
-    assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has stopped by itself: the disk is full."
+    assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has halted: the disk is full."
 
 
 def test_report_of_the_same_moment_replaces_a_check_only_from_a_later_position():

@@ -41,7 +41,7 @@ def state_of_s1(control):
 
 
 def assert_pause_is_not_confirmed(control):
-    with without_patience(), pytest.raises(TimedOutError, match="Not confirmed: no answer from s1") as caught:
+    with without_patience(), pytest.raises(TimedOutError, match="Not confirmed: no response from s1") as caught:
         control.ask(Pause("s1"))
     assert caught.value.code == "unconfirmed"
     assert state_of_s1(control) == "running"

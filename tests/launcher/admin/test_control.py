@@ -138,7 +138,7 @@ def test_error_distinguishes_a_missing_cluster_from_one_that_does_not_answer(tmp
     with pytest.raises(UnreachableError, match="No running cluster is using the folder"):
         ControlClient(folder.control).info()
     assert folder.take()
-    with pytest.raises(UnreachableError, match="is running, but does not answer"):
+    with pytest.raises(UnreachableError, match="is running, but is not responding"):
         ControlClient(folder.control).info()
     folder.release()
 

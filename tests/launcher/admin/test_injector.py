@@ -253,7 +253,7 @@ def test_server_that_drops_out_has_not_confirmed_its_pause(world, held_marks):
             world.roles.pop("s1", None)
             return reply
 
-    with pytest.raises(TimedOutError, match="Not confirmed: no answer from s1"):
+    with pytest.raises(TimedOutError, match="Not confirmed: no response from s1"):
         Client().ask(Pause("s1"))
 
 

@@ -187,7 +187,7 @@ def test_lost_majority_is_reported_although_its_servers_were_created_again(folde
     for bootstrap_record in folder.bootstrap_cluster(3)[1:]:
         folder.wipe_role(folder.server(bootstrap_record.name))
         folder.create_identity(bootstrap_record.name, bootstrap_record.rank, bootstrap_record)
-    with pytest.raises(StartError, match="The data of s2, s3 is missing"):
+    with pytest.raises(StartError, match="The data for s2, s3 is missing"):
         prepared(folder, 3)
 
 

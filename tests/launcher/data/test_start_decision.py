@@ -135,7 +135,7 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
             ResumeServers((("s2", 2), ("s3", 3))),
             TakeOver(),
         ),
-        (folder("usable blank missing"), "The data of s2, s3 is missing", TakeOver()),
+        (folder("usable blank missing"), "The data for s2, s3 is missing", TakeOver()),
         (folder("usable damaged damaged"), "do not wipe any", TakeOver()),
         (folder("blank missing missing", lab="took over"), "--take-over HOST", TakeOver()),
         (folder(lab="first machine"), "--take-over HOST", TakeOver()),

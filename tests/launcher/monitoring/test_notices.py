@@ -34,5 +34,5 @@ def test_wrong_clock_is_reported_only_if_a_majority_of_the_clocks_agree():
     ],
 )
 def test_change_on_the_machine_of_a_joined_server_is_not_blamed_on_this_machine(kind, fields):
-    assert "machine that runs lab-02" in first_machine_notice(kind(role="server", lane="lab-02", **fields))
+    assert "lab-02's machine" in first_machine_notice(kind(role="server", lane="lab-02", **fields))
     assert "this machine" in first_machine_notice(kind(role="cluster", lane="cluster", **fields)).lower()

@@ -161,11 +161,11 @@ def false_states(screen, before, after, voters):
 def _outdated_windows(lab):
     for machine in lab.members if not lab.is_cut else ():
         last_line = "".join(FIRST_MACHINE_LINE.findall(machine.unread)[-1:])
-        is_alarmed = machine.runs and "does not answer" in last_line and lab.first.address in last_line
+        is_alarmed = machine.runs and "is unreachable" in last_line and lab.first.address in last_line
         has_current_code = f"--join {machine.join_code}" in lab.codes
         is_slow = machine.is_slow or lab.first.is_slow  # then the answers may really stay out
         if is_alarmed and has_current_code and not is_slow and lab.statuses().get(machine.name, {}).get("quorum"):
-            yield f"the window of {machine.name} still says that the first machine does not answer"
+            yield f"the window of {machine.name} still says that the first machine is not responding"
 
 
 def compare_screens(lab):

@@ -108,14 +108,14 @@ class Teacher(Model):
         if not former:
             machine.command, machine.data = UP, self.new_folder("first")
         machine.start("--take-over", hosts[0].address, *shlex.split(" ".join(self.codes)))
-        if "This is the first machine of the lab now" in machine.unread:
+        if "This is now the lab's first machine" in machine.unread:
             self.first = machine
             return True
         # Exempt by operations.md: "A takeover requires a coordinator."
         machine.note(f"  # {machine.unread.strip()}")
         machine.require_unchanged(before)
         machine.command = former
-        if advised := re.search(r"If they run at new addresses, restart them with --host ([\d.]+\d)", machine.unread):
+        if advised := re.search(r"If they have new addresses, restart them with --host ([\d.]+\d)", machine.unread):
             self.introduce_servers(advised[1])
         return False
 

@@ -41,7 +41,7 @@ def test_journal_with_a_violation_opens_there(browser, tmp_path, journal):
     broken = Violated(role="monitor", rule="simulated", names=("I4",), message="s2 lacks 3", time=journal[-1].time)
     with tab(browser, exported([*journal, broken], tmp_path)) as page:
         expect(page.locator("[data-tab][aria-current]")).to_have_text("Log")
-        expect(page.locator(".violation")).to_contain_text("a rule is broken")
+        expect(page.locator(".violation")).to_contain_text("a rule was violated")
         expect(page.locator(".health.bad")).to_have_text("Rule broken")
 
 

@@ -91,8 +91,8 @@ def test_page_that_crashes_again_and_again_is_closed(monkeypatch):
         with socket.create_connection((place.hostname, place.port)):
             wait_until(lambda: len(troubles) == 1 + RESTARTS_MAX, "the last attempt")
         assert "status 3" in troubles[0]
-        assert "stays closed" in troubles[-1]
-        with pytest.raises(RefusedError, match="stays closed"):
+        assert "stays off" in troubles[-1]
+        with pytest.raises(RefusedError, match="stays off"):
             ControlClient(bare.folder.control).ask(ShowPage())
 
 

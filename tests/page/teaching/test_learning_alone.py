@@ -52,7 +52,7 @@ def test_file_that_was_written_for_a_newer_format_names_the_line_that_it_lacks(f
     [
         ("**Why not A?** Because.", "A is the right answer"),
         ("**Why not D?** Because.", "no choice D"),
-        ("## Challenge\n\nDo it.\n\n**Log.** Done.", "needs a block `check`"),
+        ("## Challenge\n\nDo it.\n\n**Log.** Done.", "needs a `check`"),
         ("### Challenge\n\nDo it.\n\n**Log.** Done.", "needs a heading with `## `"),
         ("# What you learned\n\n- Much.", "needs a heading with `## `"),
     ],
@@ -128,7 +128,7 @@ def test_texts_for_somebody_alone_are_read_as_people_type_them(written, typed):
 
 
 def test_challenge_in_a_file_without_its_format_names_the_line_that_it_lacks():
-    with pytest.raises(UnreadableError, match="a challenge needs the first line `<!-- lesson format 3 -->`"):
+    with pytest.raises(UnreadableError, match="to use a challenge, the first line must be `<!-- lesson format 3 -->`"):
         read_plan("a.md", ENDING.partition("\n")[2])
 
 

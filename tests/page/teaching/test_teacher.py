@@ -69,7 +69,7 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     press(page, " ")
     expect(page.locator(".mode")).to_have_text("Paused")
     expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
-    expect(page.locator(".active-faults")).to_contain_text("every write to the disk of s1")
+    expect(page.locator(".active-faults")).to_contain_text("every write to s1's disk")
     assert page.locator(".machine b").all_inner_texts() == ["s1", "s2", "s3"]
     press(page, "1")
     expect(page.locator(".page-notice")).to_contain_text("in the past")

@@ -54,18 +54,18 @@ def test_teacher_decides_overrules_and_takes_back_and_a_second_run_keeps_it(brow
 
             card = page.locator('[data-part="bia/P25"]')
             card.get_by_role("textbox").fill(HOSTILE)
-            card.get_by_role("button", name="Give the points (+1)").click()
+            card.get_by_role("button", name="Award points (+1)").click()
             page.locator('[data-part="bia/P29"] input').fill("typed first")
-            page.get_by_role("button", name="Withhold the points of all 2").click()
-            page.locator("[data-rule=P30]").get_by_role("button", name="Withhold the points").click()
+            page.get_by_role("button", name="Withhold points for all 2").click()
+            page.locator("[data-rule=P30]").get_by_role("button", name="Withhold points").click()
             expect(page.get_by_role("status")).to_contain_text("4 of 5. Open questions: 0.")
-            page.locator("[data-rule=P30]").get_by_role("button", name="Take back").click()
+            page.locator("[data-rule=P30]").get_by_role("button", name="Undo").click()
             expect(page.get_by_role("status")).to_contain_text("Open questions: 1.")
 
             page.locator("td.wrong a").first.click()
             card = page.locator('[data-part="ana/P23"]')
-            card.get_by_role("button", name="Give the points (+1)").click()
-            expect(card).to_contain_text("The teacher decided: points given.")
+            card.get_by_role("button", name="Award points (+1)").click()
+            expect(card).to_contain_text("Teacher's decision: points awarded.")
             card.get_by_role("textbox").fill("a race")
             with page.expect_download() as download:
                 page.get_by_role("button", name="Download").click()
@@ -75,7 +75,7 @@ def test_teacher_decides_overrules_and_takes_back_and_a_second_run_keeps_it(brow
             assert rows["bia"]["teacher"] == f"P25 ok: {HOSTILE}; P28 wrong; P29 wrong: typed first"
             assert download.value.path().read_bytes() == (out / "table.csv").read_bytes()
 
-        card.get_by_role("button", name="Withhold the points").click()
+        card.get_by_role("button", name="Withhold points").click()
         expect(page.get_by_role("alert")).to_contain_text("this was not saved")
         with deciding(out) as address:
             page.goto(address)
@@ -84,7 +84,7 @@ def test_teacher_decides_overrules_and_takes_back_and_a_second_run_keeps_it(brow
             expect(page.locator("h3")).to_have_text(HOSTILE)
             assert (page.locator("img").count(), page.title()) == (0, "The class")
             (out / "decisions.toml").write_text("result = ", "utf-8")
-            page.locator("[data-rule=P30]").get_by_role("button", name="Give the points (+1)").click()
+            page.locator("[data-rule=P30]").get_by_role("button", name="Award points (+1)").click()
             expect(page.get_by_role("alert")).to_contain_text("This decision was not saved.")
             assert (out / "decisions.toml").read_text("utf-8") == "result = "
 
@@ -121,9 +121,9 @@ def test_misread_protobuf_election_is_corrected_with_a_click_on_its_question(bro
     with closing(browser.new_page(viewport=LAPTOP)) as page, deciding(out) as address:
         page.goto(address)
         card = page.locator('[data-part="g1/P29"]')
-        expect(card).to_contain_text("a guess")
+        expect(card).to_contain_text("guessed")
         reading = page.locator('[data-part="g1/reading"]')
-        expect(reading.get_by_text("a guess").first).to_be_in_viewport()
+        expect(reading.get_by_text("guessed").first).to_be_in_viewport()
         expect(page.locator("[data-rule]").first).to_be_in_viewport()
         in_order = (card.locator("p").first, card.locator("pre"), card.get_by_role("button").first)
         tops = [one.bounding_box()["y"] for one in in_order]
@@ -137,8 +137,8 @@ def test_misread_protobuf_election_is_corrected_with_a_click_on_its_question(bro
         expect(page.locator('[data-part="ana/P30"] input')).to_have_value("not saved yet")
         expect(reading.locator("table")).to_be_hidden()
         reading.locator("summary").click()
-        page.locator(".basis-teacher").get_by_role("button", name="Take back").click()
-        expect(card).to_contain_text("a guess")
+        page.locator(".basis-teacher").get_by_role("button", name="Undo").click()
+        expect(card).to_contain_text("guessed")
 
 
 CTRL_C_IN_A_DESTRUCTOR = """

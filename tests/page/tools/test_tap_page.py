@@ -41,7 +41,7 @@ def read_a_bot(page):
     page.get_by_role("searchbox").fill("onerror")
     button(log, "→ broker: post").last.dispatch_event("click")
     expect(page.locator(".tap-message")).to_contain_text(HOSTILE)
-    expect(page.locator(".tap-message")).to_contain_text("≈ Lamport value")
+    expect(page.locator(".tap-message")).to_contain_text("≈ Lamport timestamp")
     assert page.locator("main img, aside img, .tap-log b").count() == 0
 
 
@@ -96,13 +96,13 @@ def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, t
 
         # This fault comes first: the tap accuses no server that has heard its rival just before the announcement.
         tap.ask("/partition alfa | beta")
-        finding = button(page.locator(".tap-findings"), re.compile("announce themselves")).first
+        finding = button(page.locator(".tap-findings"), re.compile("claim to be the")).first
         expect(finding).to_be_visible()
         assert serious_accessibility_problems(page) == []
 
         tap.ask("/heal")
         page.locator('[data-role="beta"]').click()
-        expect(page.locator(".tap-message")).to_contain_text("seems to have the role server")
+        expect(page.locator(".tap-message")).to_contain_text("seems to be a server")
         button(page.locator(".role-menu"), re.compile("cut off")).click()
         tap.wait_for("/faults", bool)
         tap.ask("/heal")
@@ -126,7 +126,7 @@ def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, t
 
     page = opened(browser, (tmp_path / "run.html").as_uri(), troubles)
     button(page, "Overview").click()
-    button(page.locator(".tap-findings"), re.compile("announce themselves")).first.click()
+    button(page.locator(".tap-findings"), re.compile("claim to be the")).first.click()
     expect(page.locator(".tap-message")).to_contain_text('"elected"')
     read_a_bot(page)
     page.close()

@@ -54,7 +54,7 @@ def test_heal_command_is_executed_while_messages_from_all_tabs_are_waiting(peopl
         return healed["done"], [answer["done"] for answer in await asyncio.gather(*stuck)]
 
     healed, sent = asyncio.run(scene())
-    assert healed == "All programs can reach each other again: no network fault is active any more."
+    assert healed == "All programs can reach each other again: all network faults are cleared."
     assert sent == ["Published in geral as message 1."] * len(TABS)
 
 

@@ -378,4 +378,4 @@ def test_second_user_at_the_same_prompt_has_their_own_conversations(window, chat
 
 
 def test_new_name_that_differs_from_another_only_in_case_gets_a_hint(window):
-    assert "Bia is a new user, and not bia: if that is you, type /login bia." in shown(window(), "Bia")
+    assert "Bia is a new user, different from bia. If that is you, type /login bia." in shown(window(), "Bia")

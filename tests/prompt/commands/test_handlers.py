@@ -426,7 +426,7 @@ def test_command_that_waits_for_the_offer_of_protection_is_not_dropped_in_silenc
     session.control = object()
     execute(session, "/invite terminal\n")  # as the plain prompt reads it
     execute(session, "/users\n")
-    assert "/invite terminal was not carried out. You can type it again." in session.notices.take_news()
+    assert "/invite terminal was not run. You can type it again." in session.notices.take_news()
 
 
 def test_default_channel_cannot_be_renamed_or_deleted(run, chat):
@@ -518,7 +518,7 @@ def test_export_has_no_limit_on_its_pages(run, chat, message, tmp_path, monkeypa
     monkeypatch.setattr("coreto.prompt.chat.history.HISTORY_ROWS_MAX", 1)
     chat.rooms["geral"] = [message("geral", "bia", "text", n, index=n) for n in range(1, 4102)]
     run("/login ana")
-    assert run(f"/export {tmp_path}/a.txt geral").startswith("4101 messages")
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("Saved 4101 messages")
     assert len((tmp_path / "a.txt").read_text("utf-8").splitlines()) == 4101
 
 
@@ -527,7 +527,7 @@ def test_export_ends_although_others_go_on_writing(run, chat, message, tmp_path,
     room = chat.rooms["geral"] = [message("geral", "bia", "text", 1, index=1)]
     run("/login ana")
     chat.before_history = lambda: room.append(message("geral", "bia", "text", len(room) + 1, index=len(room) + 1))
-    assert run(f"/export {tmp_path}/a.txt geral").startswith("2 messages")
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("Saved 2 messages")
 
 
 def test_export_writes_every_message_once_and_never_overwrites_a_file(run, chat, message, tmp_path, monkeypatch):
@@ -535,7 +535,7 @@ def test_export_writes_every_message_once_and_never_overwrites_a_file(run, chat,
     chat.rooms["geral"] = [message("geral", "bia", f"text {n}\n\x1b[2J", n, index=n) for n in range(1, 36)]
     run("/login ana")
     text, data = tmp_path / "a.txt", tmp_path / "a.jsonl"
-    assert run(f"/export {text} geral") == f"35 messages from geral were saved in {text}. The format is plain text."
+    assert run(f"/export {text} geral") == f"Saved 35 messages from geral to {text}. The format is plain text."
     assert "plain text, although the name ends in .xlsx" in run(f"/export {tmp_path / 'a.xlsx'} geral")
     run(f"/export {data} geral")
     lines = text.read_text("utf-8").splitlines()
@@ -571,7 +571,7 @@ def test_export_writes_a_table_or_a_page_if_the_name_says_so(run, chat, message,
 def test_one_exported_message_is_told_in_the_singular(run, chat, message, tmp_path):
     chat.rooms["geral"] = [message("geral", "bia", "oi", 1, index=1)]
     run("/login ana")
-    assert run(f"/export {tmp_path}/a.txt geral").startswith("One message from geral was saved")
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("Saved one message from geral to")
 
 
 def test_a_conversation_is_exported_page_by_page(run, chat, tmp_path, monkeypatch):
@@ -610,7 +610,7 @@ def test_log_command_lists_events_of_the_cluster(run, session, chat):
     session.refresh()
     chat.alive = ("s3",)
     session.refresh()
-    assert "s2 does not answer: 1 of 3 servers are alive now." in run("/log 5")
+    assert "s2 is not responding: 1 of 3 servers are alive." in run("/log 5")
 
 
 def test_top_command_compares_the_servers(run, chat, monkeypatch):
@@ -700,7 +700,9 @@ def test_leaving_names_the_others_for_whom_the_cluster_has_stopped(run, session)
         session.active_users.record_message(user, time.time())
     assert run("/quit") == ""
     session.active_users.record_message("bia", time.time())
-    assert run("/quit").startswith("The cluster is stopping, also for those who wrote in the last ten minutes: bia.")
+    assert run("/quit").startswith(
+        "The cluster is stopping for everyone, including those who wrote in the last ten minutes: bia."
+    )
 
 
 def test_servers_and_status_keep_their_released_json_keys(session):

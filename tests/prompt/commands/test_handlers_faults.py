@@ -52,7 +52,7 @@ def test_waiting_pause_is_reported_as_ended_only_by_a_cure_that_was_sent(session
         return {}
 
     monkeypatch.setattr(control, "ask", ask)
-    answer = "The pause of s1 was ended by a later command." if is_ended else Pause("s1").reply()
+    answer = "s1's pause was ended by a later command." if is_ended else Pause("s1").reply()
     assert execute(session, "/pause s1") == Done(answer)
 
 

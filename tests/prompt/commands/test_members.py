@@ -112,7 +112,7 @@ def test_promotion_of_a_server_on_another_machine_requires_confirmation(session,
     execute(session, "/members")
     assert not session.pending_command, "another command is no answer"
     (notice,) = session.notices.take_news()
-    assert notice.startswith('/promote "s4" was not carried out')
+    assert notice.startswith('/promote "s4" was not run')
     execute(session, "/promote s4")
     assert "s4 is a voter now" in data_of(execute(session, "/promote s4 now"))["done"]
     assert not session.notices.take_news()
@@ -140,7 +140,7 @@ def test_one_lost_disk_is_named_in_the_singular(has_lost_majority):
 
 def test_status_and_servers_show_a_voter_that_nobody_reaches_as_not_answering(session, chat):
     session.control, chat.alive = None, ("s1", "s3")
-    assert check_health(session).problems == ("s2: not answering",)
+    assert check_health(session).problems == ("s2: not responding",)
     states = {row["name"]: row["state"] for row in data_of(execute(session, "/servers"))["rows"]}
     assert states["s2"] == "not answering"
 
@@ -169,7 +169,7 @@ def test_status_speaks_of_an_only_voter_in_the_singular(request):
 def test_problems_say_why_messages_through_the_broker_may_fail(path):
     state = assess(msgspec.structs.replace(observed(), broker=path))
     assert health_of(view_of(state)).problems == (
-        "the broker gets no answer from the coordinator s3: messages that go through it may fail",
+        "the coordinator s3 is not responding to the broker: messages sent through the broker may fail",
     )
 
 
@@ -202,24 +202,24 @@ def test_why_down_does_not_call_a_silent_broker_running(session, chat, monkeypat
     result = chat.check_cluster()
     silent = msgspec.structs.replace(result, observations=msgspec.structs.replace(result.observations, broker="silent"))
     monkeypatch.setattr(chat, "check_cluster", lambda *_arguments, **_options: silent)
-    assert execute(session, "/why down broker").title.startswith("broker does not answer.")
+    assert execute(session, "/why down broker").title.startswith("broker is not responding.")
 
 
 def test_only_a_prompt_that_checks_regularly_promises_to_keep_trying(session, chat):
     chat.alive = ()
-    assert session.check_cluster().problem == "No server answers."
+    assert session.check_cluster().problem == "No server is responding."
     session.refresh()
-    assert "This prompt keeps trying" in session.check_cluster().problem
+    assert "This prompt will keep trying" in session.check_cluster().problem
 
 
 def test_status_does_not_speak_of_storing_if_the_broker_has_no_server(session, chat):
     chat.failure = RefusedError("The servers have no coordinator, and nothing was stored.", "no_coordinator")
-    assert check_health(session).problems == ("The broker answers, but it gets no answer from a server.",)
+    assert check_health(session).problems == ("The broker is responding, but no server is responding to it.",)
 
 
 @pytest.mark.parametrize(
     ("no_quorum", "answer"),
-    [(True, "The servers have no coordinator at the moment.$"), (False, "No majority of the servers has confirmed")],
+    [(True, "The servers have no coordinator at the moment.$"), (False, "No coordinator was confirmed by a majority")],
 )
 def test_election_command_names_no_coordinator_that_a_lone_server_believes_in(session, chat, no_quorum, answer):
     chat.alive, chat.no_quorum = ("s1",), no_quorum
@@ -235,7 +235,7 @@ def test_word_coordinator_waits_for_a_check_that_confirms_one(session, chat, mon
 
 
 @pytest.mark.parametrize(
-    ("no_quorum", "answer"), [(True, "have no coordinator"), (False, "No majority of the servers has confirmed")]
+    ("no_quorum", "answer"), [(True, "have no coordinator"), (False, "No coordinator was confirmed by a majority")]
 )
 def test_word_coordinator_is_refused_if_no_check_confirms_one(session, chat, monkeypatch, no_quorum, answer):
     chat.alive, chat.no_quorum = ("s1",), no_quorum
@@ -257,16 +257,13 @@ def test_script_is_advised_to_resume_servers_that_are_all_paused(session, chat, 
 def test_status_says_that_a_wiped_voter_usually_needs_no_help(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "_told", lambda: {"learners": ["s1"]})
     (problem,) = check_health(session).problems
-    assert problem.endswith("by itself within seconds; if it lasts, type /promote s1")
+    assert problem.endswith("resolves itself within seconds; if not, type /promote s1")
 
 
 def test_voter_whose_machine_is_down_is_not_called_unknown(session, chat, control, monkeypatch):
     chat.alive = ("s1", "s3")
     control.telling = FaultsInForce((RoleState("s1"), RoleState("s3")), ())
-    advice = (
-        "s2 is a voter, but does not answer. If its program has ended, run `coreto server --host 192.168.0.10 --name "
-        "s2`"
-    )
+    advice = "s2 is a voter, but is not responding. If it has exited, run `coreto server --host 192.168.0.10 --name s2`"
     assert execute(session, "/why down s2").title.startswith(advice)
     client = ControlClient(Path())
     reply = {"error": "role_unknown", "fields": {"name": "s2", "names": "s1, s3"}}

@@ -133,7 +133,7 @@ def test_last_line_offers_the_word_that_shows_a_person_what_a_pipe_gets(session,
     execute(session, "/login ana")
     execute(session, "/publish geral oi")
     result = execute(session, f"/why {question}")
-    assert render(for_person(result))[-1] == f"Every step: /why {question or 'coordinator'} all"
+    assert render(for_person(result))[-1] == f"All steps: /why {question or 'coordinator'} all"
     assert render(for_person(execute(session, f"/why {question} {word}"))) == render(result)
 
 
@@ -174,7 +174,7 @@ def test_server_that_cannot_find_its_coordinator_has_that_in_its_history_until_i
     ]
     assert [what for _when, what in for_person(execute(session, "/why down s1")).rows] == [
         "s1 suspects s3: no message from it for 1 s",
-        "s1 does not run: the coordinator is still heard at s2",
+        "s1 does not run: s2 can still hear from the coordinator",
     ]
     control.happened.append(
         RoleChanged(role="server", name="s1", state="follower", epoch=1, reason="", coordinator="s3")

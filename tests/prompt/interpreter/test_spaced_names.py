@@ -37,7 +37,7 @@ def test_message_among_overlapping_names_reaches_only_the_user_meant(seed):
         result = execute(session, f"{chance.choice(['/message ', '/dm @'])}{meant} {text}")
         if isinstance(result, Done):
             assert delivered(session) == []
-            choices = result.text.removeprefix("Whom do you mean? Type ").split(", ")
+            choices = result.text.removeprefix("Who do you mean? Type ").split(", ")
             (number,) = [choice.split()[0] for choice in choices if choice.partition(" for ")[2] == meant]
             execute(session, number)
         assert delivered(session) == [(meant, text)]
@@ -53,9 +53,9 @@ def test_only_name_that_fits_needs_no_question(line):
 @pytest.mark.parametrize("line", ["/message Bia Souza", "/message Bia souza oi", "/message Bia  Souza: oi"])
 def test_nothing_is_sent_until_the_question_is_answered(line):
     session = prompt_with("Bia", "Bia Souza")
-    assert execute(session, line).text == "Whom do you mean? Type 1 for Bia, 2 for Bia Souza, or no to cancel."
+    assert execute(session, line).text == "Who do you mean? Type 1 for Bia, 2 for Bia Souza, or no to cancel."
     for wrong_answer in ("3", "yes", "the second"):
-        with pytest.raises(ChatError, match="Whom do you mean"):
+        with pytest.raises(ChatError, match="Who do you mean"):
             execute(session, wrong_answer)
     assert execute(session, "no").text == "Nothing was sent or changed."
     assert delivered(session) == []

@@ -33,7 +33,7 @@ ANSWERS = {
     "/why down s9": "There is no s9 in this cluster: choose from broker, s1, s2, s3.",
     '/why "never said"': "No message shown here contains 'never said'. To search older ones, type /search.",
     "/diagram me": "I can't draw 'me'. Use `coordinator`, `kill`, `message`, or a number of events (at most 2000).",
-    "/diagram 20 a.txt": "Pictures are SVG files: write a name such as election.svg, not 'a.txt'.",
+    "/diagram 20 a.txt": "Diagrams are SVG files: use a name such as election.svg, not 'a.txt'.",
     "/kill": "Something is missing: /kill ROLE [--at POINT]. For example: /kill s3 --at after-persist",
     "/kill s3 --at noon": "Use --at to choose when the server is killed. "
     "Possible values: before-persist, after-persist, mid-batch.",

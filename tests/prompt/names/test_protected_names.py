@@ -82,19 +82,19 @@ def prof(terminal):
 def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal, tmp_path):
     ana = terminal("ana", "10.0.0.1")
     ana.sees(QUESTION)
-    answer(ana, "", "The name ana is protected. Note down its code")
+    answer(ana, "", "The name ana is protected. Write down its code")
     code = code_in(ana.sees("Enter hides it"))
     answer(ana, f"meu código é {code}", "so it was not sent")
     terminal("ana", "10.0.0.1").sees("Your name is protected")
 
     shared = terminal("ana", "10.0.0.2")
-    shared.sees("Type the code of ana")
+    shared.sees("Type the code for ana")
     answer(shared, code[:-1], "This is not the code of a name")
     answer(shared, code.upper(), "Your name is protected")
     answer(prof, "/join @ana", "Messages to ana are private.")
     prof.types("nota 9\r")
     shared.sees("[the teacher] [private] prof → ana: nota 9")
-    answer(shared, "/logout", "Note down your code")
+    answer(shared, "/logout", "Write down your code")
     answer(shared, "", "The code is no longer shown.")
     files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").rglob("*") if file.is_file()]
     traces = [shared.screen.text(), ana.screen.text(), (tmp_path / "home10.0.0.1/history").read_text("utf-8"), *files]
@@ -141,7 +141,7 @@ def protected(terminal, user, machine):
 def asking(terminal, user, machine):
     """Return a person who has asked the teacher for a name, and the digits on their screen."""
     person = terminal(user, machine)
-    person.sees(f"Type the code of {user}")
+    person.sees(f"Type the code for {user}")
     answer(person, "ask", "Show the teacher these digits")
     return person, re.search(r"digits: (\d{4})", person.sees("digits: "))[1]
 
@@ -153,7 +153,7 @@ def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_com
     prof.sees("type /class requests")
     answer(prof, "/class requests", digits)
     answer(prof, "/class confirm ana 1", "No request for 'ana' has these digits")
-    answer(prof, f"/class confirm ana {digits}", "ana has the name again")
+    answer(prof, f"/class confirm ana {digits}", "ana has the name back")
     ana.sees("Your name is protected")
     answer(ana, "/history @prof", "nota 9")
 
@@ -182,7 +182,7 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
 def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")
-    code = code_in(answer(ana, "/logout", "Note down your code"))
+    code = code_in(answer(ana, "/logout", "Write down your code"))
     classmate, _digits = asking(terminal, "ana", "10.0.0.2")
     answer(prof, "/class admit", "Admitted, without earlier private messages: ana.")
     classmate.sees("The teacher has admitted you")
@@ -239,4 +239,4 @@ def test_next_student_gets_neither_the_open_direct_chat_nor_the_code(prof, termi
     assert not code_in(answer(duda, "yes", "Welcome, duda"))
     assert not list((tmp_path / "home10.0.0.1").rglob("*.code"))
     answer(duda, "/logout", "no longer logged in as duda")
-    answer(duda, "bia", "Type the code of bia")
+    answer(duda, "bia", "Type the code for bia")

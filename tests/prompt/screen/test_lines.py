@@ -361,4 +361,4 @@ def test_script_is_told_that_a_command_has_not_waited_for_a_stuck_message(chat, 
         chat.gate.set()
 
     assert LineMode(session, io.StringIO(), stderr).run(script()) == 0
-    assert stderr.getvalue() == "An earlier line is not confirmed yet. The next command runs without it.\n"
+    assert stderr.getvalue() == "An earlier line is not confirmed yet. The next command won't wait for it.\n"

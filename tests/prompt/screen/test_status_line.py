@@ -58,11 +58,11 @@ def test_status_line_describes_a_clock_difference(session, offset, words):
             viewed(has_coordinator=False, no_quorum=True),
             "no quorum: the servers that can reach each other are not a majority; new messages are refused",
         ),
-        (viewed(has_coordinator=False), "no coordinator: the servers are electing one, and new messages wait for it"),
-        (viewed(["s1"]), "state unknown: no majority of the servers has answered in time"),
+        (viewed(has_coordinator=False), "no coordinator: the servers are electing one, and new messages are on hold"),
+        (viewed(["s1"]), "state unknown: too few servers responded in time to form a majority"),
         (
             view_of(assess(msgspec.structs.replace(observed(), listed=None))),
-            "the reference does not answer: no server can join",
+            "the reference is not responding: no server can join",
         ),
         (
             viewed(conflict="'s9' foi anunciado", announced="s9"),
@@ -87,7 +87,7 @@ def test_status_line_names_the_dead_server_during_a_partition(session, chat, con
     )
     chat.quorum, chat.no_quorum = False, True
     session.refresh()
-    assert status_line(session, 60).endswith("no quorum · s1 cut off, s2 cut off, s3 killed")
+    assert status_line(session, 60).endswith("no quorum · s1 cut off, s2 cut off, s3 down")
 
 
 def test_cut_off_server_is_shown_without_an_injected_fault(session, chat):
@@ -98,7 +98,7 @@ def test_cut_off_server_is_shown_without_an_injected_fault(session, chat):
     chat.hearing = {}
     session.refresh()
     notices = [notice.text for notice in session.notices.latest(9)]
-    assert notices == ["s1 is cut off: it has no contact with the coordinator.", "s1 is no longer cut off."]
+    assert notices == ["s1 is cut off: it cannot reach the coordinator.", "s1 is no longer cut off."]
 
 
 def test_status_of_an_external_server_is_not_shown_as_a_problem():
@@ -113,7 +113,7 @@ def test_cut_from_the_proxy_and_its_end_are_reported(session, chat, monkeypatch)
         session.refresh()
     cut, healed = session.notices.take_news()
     assert cut.startswith("The proxy is cut off from s1, s2, s3")
-    assert healed == "The servers reach the proxy again."
+    assert healed == "The servers can reach the proxy again."
 
 
 def test_regular_check_does_not_overtake_a_typed_one_that_waits_for_the_proxy(session, chat, monkeypatch):
@@ -145,18 +145,18 @@ def test_cut_from_the_proxy_is_not_reported_while_the_servers_connect_again():
     assert news_after(one, {}) == []
     cut, healed = news_after(both, both, one, one, {})
     assert (cut, healed) == (
-        "The proxy is cut off from s1, s2, but the coordinator reaches it.",
-        "The servers reach the proxy again.",
+        "The proxy is cut off from s1, s2, but the coordinator can reach it.",
+        "The servers can reach the proxy again.",
     )
 
 
 def test_end_of_a_cut_is_reported_while_another_voter_is_away_but_not_while_the_proxy_is_silent():
     cut = {"cut_from_proxy": ("s2",)}
     assert news_after(cut, cut, {"has_proxy": False}) == [
-        "The proxy is cut off from s2, but the coordinator reaches it."
+        "The proxy is cut off from s2, but the coordinator can reach it."
     ]
     without_s1 = {"voters": {**viewed().state.voters, "s1": Voter("killed")}}
-    assert "The servers reach the proxy again." in news_after(cut, cut, without_s1)
+    assert "The servers can reach the proxy again." in news_after(cut, cut, without_s1)
 
 
 def test_new_coordinator_is_reported_while_the_reference_is_silent():
@@ -212,9 +212,9 @@ def test_server_killed_by_this_user_is_immediately_shown_as_killed(session, cont
     roles = tuple(RoleState(name, "killed" if name == "s1" else "running") for name in ("broker", *VOTERS))
     control.telling = FaultsInForce(roles, ())
     execute(session, "/kill s1")
-    assert "coordinator s3 · 2/3 alive (s1 killed) · epoch 4" in status_line(session)
+    assert "coordinator s3 · 2/3 alive (s1 down) · epoch 4" in status_line(session)
     assert session.notices.take_news() == []
-    assert [notice.text for notice in session.notices.latest(9)] == ["s1 was killed: 2 of 3 servers are alive now."]
+    assert [notice.text for notice in session.notices.latest(9)] == ["s1 was killed: 2 of 3 servers are alive."]
 
 
 def test_killed_coordinator_is_no_longer_shown_as_coordinator(session, control):
@@ -224,7 +224,7 @@ def test_killed_coordinator_is_no_longer_shown_as_coordinator(session, control):
     )
     execute(session, "/kill s3")
     assert "no coordinator: the servers are electing one" in status_line(session)
-    assert "2/3 alive (s3 killed)" in status_line(session)
+    assert "2/3 alive (s3 down)" in status_line(session)
 
 
 def test_killed_broker_is_given_as_the_reason_for_missing_answers(session, chat, control):
@@ -251,8 +251,8 @@ def test_stopped_server_is_counted_and_reported_by_name(session, chat):
     chat.alive = ("s1", "s2", "s3")
     session.refresh()
     assert session.notices.take_news() == [
-        "s1 does not answer: 2 of 3 servers are alive now.",
-        "s1 is back: 3 of 3 servers are alive now.",
+        "s1 is not responding: 2 of 3 servers are alive.",
+        "s1 is back: 3 of 3 servers are alive.",
     ]
 
 
@@ -284,14 +284,14 @@ def test_number_of_servers_is_reported_after_a_server_was_added(session, monkeyp
     chat.alive = ("s1", "s2", "s3", "s4")
     monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s3", "epoch": 4, "voters": [*VOTERS, "s4"]})
     session.refresh()
-    assert session.notices.take_news() == ["4 of 4 servers are alive now."]
+    assert session.notices.take_news() == ["4 of 4 servers are alive."]
 
 
 def test_notice_counts_voters_where_a_learner_runs_too():
     states = [assess(observed(alive)) for alive in (VOTERS, VOTERS[1:])]
     notices = Notices()
     notices.compare(*(view_of(msgspec.structs.replace(state, learners={"s4": "alive"})) for state in states))
-    assert notices.take_news() == ["s1 does not answer: 2 of 3 voters are alive now."]
+    assert notices.take_news() == ["s1 is not responding: 2 of 3 voters are alive."]
 
 
 def test_problem_and_its_end_are_reported_once(session, chat):
@@ -381,7 +381,7 @@ def test_server_killed_during_a_problem_is_reported_when_the_problem_ends():
     assert notices.take_news()[1:] == [
         "The problem has been resolved.",
         "s2 is the coordinator now, in epoch 2.s2.",
-        "s3 was killed: 2 of 3 servers are alive now.",
+        "s3 was killed: 2 of 3 servers are alive.",
     ]
 
 

@@ -212,10 +212,10 @@ def test_output_of_other_threads_appears_above_the_input_line(person):
     ana.sees("logged in")
     ana.types("half a line")
     ana.has_typed("ana> half a line")
-    printer = threading.Thread(target=print, args=("\x1b[31mA rule is broken\x1b[0m",), kwargs={"file": sys.stderr})
+    printer = threading.Thread(target=print, args=("\x1b[31mA rule was violated\x1b[0m",), kwargs={"file": sys.stderr})
     printer.start()
     printer.join()
-    ana.sees("\nA rule is broken\n")
+    ana.sees("\nA rule was violated\n")
     ana.has_typed("ana> half a line")
 
 
@@ -235,7 +235,7 @@ def test_ctrl_c_cancels_a_waiting_command(ana, chat):
     ana.types(f"one{ENTER}two{ENTER}")
     ana.sees("waiting for the servers (2)")
     ana.types(CTRL_C)
-    ana.sees("not carried out: 1")
+    ana.sees("not run: 1")
     ana.sees("This message may not have been sent: one")
     chat.gate.set()
     ana.types(f"three{ENTER}")
@@ -273,7 +273,10 @@ def test_second_ctrl_d_leaves_without_waiting_for_the_servers(ana, chat):
     ana.types(CTRL_D)
     ana.leaves()
     assert "This message may not have been sent: bye" in ana.screen.text()
-    assert "The cluster is stopping, also for those who wrote in the last ten minutes: bia." in ana.screen.text()
+    assert (
+        "The cluster is stopping for everyone, including those who wrote in the last ten minutes: bia."
+        in ana.screen.text()
+    )
 
 
 def test_a_paste_of_several_lines_is_sent_as_one_message(ana, chat):
@@ -535,7 +538,7 @@ def test_logout_leaves_no_private_text_for_the_next_user(ana, tmp_path):
     ]:
         ana.types(keys + ENTER)
         ana.sees(reply)
-    ana.session.notices.add("secret was not carried out")
+    ana.session.notices.add("secret was not run")
     ana.types(f"{CTRL_R}secret{ENTER}{CTRL_C}cut secret\x15/users{ENTER}")
     ana.sees("Users: ")
     assert "secret" not in (tmp_path / "folder" / "history").read_text("utf-8")

@@ -13,8 +13,8 @@ def findings_of(wire):
 
 def test_no_finding_comes_with_what_was_examined():
     answer = findings_of(System().chat().wire)
-    assert answer.startswith("Nothing stands out in what was examined. Examined: connections 12, replies 30,")
+    assert answer.startswith("No problems were found in the traffic examined. Examined: connections 12, replies 30,")
 
 
 def test_project_without_a_message_gets_no_good_news():
-    assert findings_of(Wire()) == "No ZeroMQ message was found. Packets read: 0."
+    assert findings_of(Wire()) == "No ZeroMQ messages were found. Packets read: 0."

@@ -114,7 +114,7 @@ def _false_verdict(world, text, health, truths):
     if "electing" in text and (not world.could_elect() or all(truth.coordinator for truth in truths)):
         yield "election: there is none"
     for role in ROLES:
-        if f"the {role} does not answer" in text and world.runs(role):
+        if f"the {role} is not responding" in text and world.runs(role):
             yield f"role: the {role} answers"
     for role in ("reference", "proxy"):
         for name in world.names:

@@ -251,7 +251,7 @@ class Case:
             ends = [addresses[name] for name in one.names]
             is_twice = one.code == "unasked_reply" and ends[0] in correct and "exactly one reply" in one.cure
             is_never = one.code == "unanswered" and ends[0] in askers and ends[1] in correct
-            if is_twice or (is_never and "must answer" in one.cure and not self.was_cut):
+            if is_twice or (is_never and "must reply to" in one.cure and not self.was_cut):
                 found.append(one.text)
         return found
 

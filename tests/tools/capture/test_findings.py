@@ -39,7 +39,7 @@ def test_request_that_a_server_never_answers_is_one_finding_at_its_moment(system
     system.request("bia", "alfa", "list")
     events = []
     (found,) = tapped(system.wire, names=NAMES, sink=events.append).summary().findings
-    assert found.text == "ana got no reply from beta to its request “history”."
+    assert found.text == "ana got no reply from beta to its “history” request."
     assert found.time - BEGAN == pytest.approx(moment - BEGAN, abs=1e-5)
     assert [(one.lane, one.peer) for one in events if isinstance(one, Sent) and one.message == found.message] == [
         ("broker", "beta")
@@ -56,7 +56,7 @@ def test_request_that_a_server_takes_down_with_it_says_so(system):
     system.kill("beta")
     system.wire.wait(5)
     system.request("bia", "alfa", "list")
-    assert findings(system) == ["ana got no reply to its request “history”: beta went down or closed the connection."]
+    assert findings(system) == ["ana got no reply to its “history” request: beta went down or closed the connection."]
 
 
 def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
@@ -67,7 +67,7 @@ def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
     wire.wait(5)
     wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     (found,) = tapped(wire, names=NAMES).summary().findings
-    assert found.text == "ana gave up on its request “list” to alfa after 0.0 s."
+    assert found.text == "ana gave up on its “list” request to alfa after 0.0 s."
 
 
 @pytest.mark.parametrize(("seconds", "codes"), [(6, []), (25, ["unanswered"])])
@@ -107,7 +107,7 @@ def test_publication_that_the_proxy_passes_to_nobody(system):
     for _again in range(3):
         system.publish("alfa", b"vazio", text="oi")
     assert findings(system.chat()) == [
-        "alfa published on “vazio”, and proxy passed it on to no subscriber (3 times). "
+        "alfa published on “vazio”, but proxy did not forward it to any subscriber (3 times). "
         "Its XPUB socket had no subscription for that topic at that moment."
     ]
 
@@ -123,7 +123,7 @@ def test_lamport_value_that_falls(system):
     system.request("ana", "alfa", "list")
     system.clocks["ana"] = 2
     system.request("ana", "alfa", "list")
-    assert findings(system) == [f"The Lamport value of ana fell from {before} to 3, in messages to broker."]
+    assert findings(system) == [f"ana's Lamport timestamp dropped from {before} to 3 in messages to broker."]
 
 
 def test_server_that_starts_again_from_zero_is_no_finding(system):
@@ -135,7 +135,7 @@ def test_server_that_starts_again_from_zero_is_no_finding(system):
 def test_client_that_ignores_the_values_that_it_receives(system):
     system.chat(20).deaf.add("bia")
     (found,) = findings(system.chat(4))
-    assert found.startswith("bia seems to ignore the Lamport values that it receives")
+    assert found.startswith("bia seems to ignore the Lamport timestamps that it receives")
 
 
 def test_value_in_a_quoted_message_is_not_one_that_was_ignored():
@@ -162,8 +162,10 @@ def test_two_running_servers_that_announce_themselves(system):
     system.chat().announce("beta")
     system.chat().announce("alfa")
     assert findings(system.chat(20)) == [
-        "Two servers announce themselves as coordinator: beta did so while alfa was still running, and alfa was not "
-        "seen to give way."
+        (
+            "Two servers claim to be the coordinator: beta announced itself while alfa was still running, and there "
+            "is no sign that alfa stepped down."
+        )
     ]
 
 
@@ -213,7 +215,7 @@ def test_name_that_never_resolves_is_reported_once(system, answered):
             system.wire.dns(SERVERS["alfa"], name, answered=answered)
         system.chat(29)
     system.wire.dns(SERVERS["alfa"], "late", "10.0.0.99")
-    assert findings(system) == ["alfa looks for the host name “pubsub”, which does not resolve."]
+    assert findings(system) == ["alfa cannot resolve the host name “pubsub”."]
 
 
 def test_live_tap_reports_an_unknown_name_at_once_but_not_that_of_a_replica():
@@ -223,9 +225,7 @@ def test_live_tap_reports_an_unknown_name_at_once_but_not_that_of_a_replica():
     tap.logged("bot", "Error: getaddrinfo ENOTFOUND server", BEGAN)
     wire.dns(SERVERS["alfa"], "pubsub")
     tap.feed(pcap(wire.packets))
-    assert [found.text for found in tap.summary().findings] == [
-        "bot looks for the host name “pubsub”, which does not resolve."
-    ]
+    assert [found.text for found in tap.summary().findings] == ["bot cannot resolve the host name “pubsub”."]
 
 
 def test_port_that_refuses_connections_for_long_until_it_accepts_one(system):
@@ -238,7 +238,7 @@ def test_port_that_refuses_connections_for_long_until_it_accepts_one(system):
         return findings(system)
 
     assert try_for(5) == []
-    assert try_for(7) == ["alfa tries to connect to port 5600 of proxy, where nothing listens."]
+    assert try_for(7) == ["alfa is trying to connect to port 5600 of proxy, where nothing is listening."]
     system.wire.connect(SERVERS["alfa"], "PUB", PROXY, "XSUB", 5600)
     assert findings(system) == []
 
@@ -255,7 +255,7 @@ def test_container_that_exits_is_a_finding_with_its_last_lines_unless_it_was_kil
     tap.exited("server", 137, BEGAN + 3, killed=True)
     tap.started("server", BEGAN + 4)
     unresolved, exited = tap.summary().findings
-    assert unresolved.text == "bot looks for the host name “brokr”, which does not resolve."
+    assert unresolved.text == "bot cannot resolve the host name “brokr”."
     assert (exited.text, exited.lines[0], len(exited.lines)) == ("bot exited with status 1.", "line 21", 10)
     lives = [(type(one), one.name) for one in events if not isinstance(one, Found | Logged)]
     assert lives == [

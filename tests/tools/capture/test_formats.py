@@ -230,10 +230,10 @@ def test_each_reason_for_unread_payloads_gets_one_sentence():
     good, text = msgpack.packb(MESSAGE), b'{"op": "say"}'
     census = counted(*[good] * 9, good[:-3], good[:-4], text, text[:-2], b"\x06\x00ana", bytes(300_000))
     assert census.problems() == [
-        "Damaged payloads, which begin like MessagePack but cannot be decoded: 2.",
-        "Damaged payloads, which begin like JSON but cannot be decoded: 1.",
+        "Damaged payloads that look like MessagePack but cannot be decoded: 2.",
+        "Damaged payloads that look like JSON but cannot be decoded: 1.",
         "Payloads that were not decoded because they exceed 256 KiB: 1.",
-        "Payloads in a format that Coreto does not know: 1. Their fields were not read; only their letters are shown.",
+        "Payloads in an unknown format: 1. Their fields were not read; only their readable text is shown.",
     ]
     assert (census.is_unread, counted(good, b"").problems()) == (False, [])
 

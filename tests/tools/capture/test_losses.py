@@ -38,14 +38,14 @@ def through_proxy(wire, topic):
     return inlet, outlet
 
 
-@pytest.mark.parametrize(("envelope", "words"), [([], "no empty frame"), ([b"ana", b""], "not those of the request")])
+@pytest.mark.parametrize(("envelope", "words"), [([], "no empty frame"), ([b"ana", b""], "not match the request")])
 def test_reply_with_a_wrong_envelope_is_dropped_by_the_asker(envelope, words):
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "ROUTER")
     near.send(b"", b"time")
     far.send(*envelope, b"noon")
     (found,) = findings(idle(wire, 6))
-    assert found.text.startswith("The REQ socket of ana dropped a message from alfa")
+    assert found.text.startswith("ana's REQ socket dropped a message from alfa")
     assert words in found.text
     assert found.cure.startswith("In alfa, send an empty frame")
 
@@ -127,7 +127,7 @@ def test_proxy_that_keeps_the_subscriptions():
         wire.connect(address, "PUB", PROXY, "XSUB", 5557)
     subscriber(wire, b"", publisher=PROXY)
     (found,) = findings(idle(wire, 6))
-    assert (found.code, "the PUB socket of alfa, beta drops" in found.text) == ("not_forwarded", True)
+    assert (found.code, "alfa, beta's PUB socket drops" in found.text) == ("not_forwarded", True)
 
 
 @pytest.mark.parametrize(("closes", "pause", "count"), [(True, 0.5, 1), (False, 0.5, 1), (False, 0, 0)])
@@ -142,7 +142,9 @@ def test_socket_for_each_publication_but_not_for_each_thread(closes, pause, coun
     assert brief(system.chat(2).wire) == [("slow_joiner", "alfa", "proxy", 10)] * count
 
 
-@pytest.mark.parametrize(("topic", "words"), [(b"", "Two causes remain"), (b"news", "Three causes remain")])
+@pytest.mark.parametrize(
+    ("topic", "words"), [(b"", "There are two possible causes"), (b"news", "There are three possible causes")]
+)
 def test_publisher_that_sends_nothing_gets_the_causes_that_remain(topic, words):
     wire = Wire()
     subscriber(wire, topic)
@@ -183,7 +185,7 @@ def test_bare_topic_is_a_mistake_for_a_channel_and_else_may_be_a_signal(is_chann
         far.send(b"", msgpack.packb({"status": "OK"}))
         outlet.send(b"rain")
     assert brief(wire) == [("no_body", "alfa", 4)] * is_channel
-    assert any("right for a signal" in line for line in tapped(wire).summary().unexamined) != is_channel
+    assert any("fine for a signal" in line for line in tapped(wire).summary().unexamined) != is_channel
 
 
 @pytest.mark.parametrize(
@@ -237,7 +239,7 @@ def test_gap_in_the_numbers_of_one_topic_may_be_the_share_of_another():
     numbers = [*range(500), *range(1000, 1500)]
     subscriber(wire, b"news").write(b"".join(message(b"news", b"item %d" % number) for number in numbers))
     assert brief(wire) == []
-    assert any("skip 500 numbers" in line for line in tapped(wire).summary().unexamined)
+    assert any("skipped 500 numbers" in line for line in tapped(wire).summary().unexamined)
 
 
 def test_slow_subscriber_without_numbers_is_a_possible_loss():
@@ -289,7 +291,7 @@ def test_capture_cut_inside_a_message_gets_one_sentence_and_keeps_its_findings()
     near.send(b"short")
     near.send(b"x" * 100_000)
     summary = tapped(pcap(wire.packets)[:-100]).summary()
-    assert summary.problems == ["The capture is cut off after packet 6; everything before is shown."]
+    assert summary.problems == ["The capture is truncated after packet 6; everything up to that point is shown."]
     assert [one.code for one in summary.findings] == ["no_delimiter"]
 
 
@@ -329,13 +331,13 @@ def test_one_of_two_topics_spelt_unlike_the_publications(topic, count):
     wire = Wire()
     subscriber(wire, b"rain", topic).send(b"rain", b"3 mm")
     subscriber(wire, b"wind", address=BIA).send(b"wind", b"9 knots")
-    assert ["the publications say “wind”" in one.text for one in findings(idle(wire, 6))] == [True] * count
+    assert ["the publications use “wind”" in one.text for one in findings(idle(wire, 6))] == [True] * count
 
 
 def test_refused_requests_are_no_lost_publications_and_leave_the_causes_open():
     wire = bot_with_topics(["sala"], accepted=False)
     assert brief(wire) == []
-    assert any("“sala” brought nothing" in line for line in tapped(wire).summary().unexamined)
+    assert any("“sala” but received nothing" in line for line in tapped(wire).summary().unexamined)
 
 
 @pytest.mark.parametrize("answers", [True, False])
@@ -355,4 +357,4 @@ def test_request_after_the_last_server_has_left_does_not_blame_the_broker(return
         idle(wire, 1).connect(ALFA, "REP", BROKER, "DEALER", 5556)
     (found,) = [one for one in findings(idle(wire, 4)) if one.code == "unanswered"]
     assert found.text.endswith("all servers had disconnected from broker.")
-    assert found.cure.startswith("Start a server again")
+    assert found.cure.startswith("Restart a server")

@@ -54,11 +54,11 @@ def refuse(wire, source, target, port, seconds):
 @pytest.mark.parametrize(
     ("socket", "other", "port", "words", "cure"),
     [
-        ("PUB", "XPUB", 5558, "its PUB socket to port 5558 of proxy, where the socket is XPUB", "port 5557 of proxy"),
-        ("REQ", "", 5557, "its REQ socket to port 5557 of proxy, where the socket is XSUB", "port 5555 of broker"),
-        ("", "XSUB", 5557, "port 5557 of proxy that does not fit the XSUB socket", "takes only PUB, XPUB"),
-        ("PUSH", "XSUB", 5557, "its PUSH socket to port 5557 of proxy", "A PUSH socket needs PULL"),
-        ("SUB", "", 7000, "its SUB socket to port 7000 of proxy, whose socket does not fit", "port 5558 of proxy"),
+        ("PUB", "XPUB", 5558, "its PUB socket to the XPUB socket on port 5558 of proxy", "port 5557 of proxy"),
+        ("REQ", "", 5557, "its REQ socket to the XSUB socket on port 5557 of proxy", "port 5555 of broker"),
+        ("", "XSUB", 5557, "an incompatible socket to the XSUB socket on port 5557 of proxy", "only accepts PUB, XPUB"),
+        ("PUSH", "XSUB", 5557, "its PUSH socket to the XSUB socket on port 5557 of proxy", "A PUSH socket needs PULL"),
+        ("SUB", "", 7000, "its SUB socket to an incompatible socket on port 7000 of proxy,", "port 5558 of proxy"),
     ],
 )
 def test_sockets_that_do_not_fit_are_named_with_the_port_that_would(socket, other, port, words, cure):
@@ -113,7 +113,10 @@ def test_two_ends_that_both_connect():
     for _round in range(3):
         refuse(wire, ALFA, BROKER, 5556, 3)
         refuse(wire, BROKER, ALFA, 5556, 3)
-    assert findings(wire)[0].text == "alfa and broker both try to connect to port 5556 of the other; neither listens."
+    assert (
+        findings(wire)[0].text
+        == "alfa and broker are both trying to connect to each other on port 5556; neither is listening."
+    )
 
 
 def test_port_that_refuses_for_a_short_time_is_an_open_question():
@@ -121,7 +124,7 @@ def test_port_that_refuses_for_a_short_time_is_an_open_question():
     refuse(wire, ALFA, REFERENCE, 6000, 3)
     summary = tapped(wire, names=NAMES).summary()
     assert summary.findings == []
-    assert summary.unexamined[0].startswith("Port 6000 of reference refuses connections at the end.")
+    assert summary.unexamined[0].startswith("Port 6000 on reference is refusing connections when the capture ends.")
 
 
 def test_address_that_never_answers():
@@ -171,7 +174,7 @@ def test_broker_without_a_client_and_the_containers_that_never_connected():
     summary = tap.summary()
     assert [(found.code, "localhost" in found.cure) for found in summary.findings] == [("no_client", True)]
     assert "never connected to it: beta, ana" in summary.findings[0].text
-    assert any("containers was seen" in sentence and "ana" in sentence for sentence in summary.unexamined)
+    assert any("were seen for these containers" in sentence and "ana" in sentence for sentence in summary.unexamined)
 
 
 def test_asker_that_closes_without_waiting_blames_no_working_server():
@@ -197,8 +200,8 @@ def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
     ("topics", "options", "words"),
     [
         ([], {}, "but never subscribes"),
-        (["Sala"], {}, "the requests say “sala”"),
-        (["ana", "canal:sala"], {}, "the requests say “sala”"),
+        (["Sala"], {}, "the requests use “sala”"),
+        (["ana", "canal:sala"], {}, "the requests use “sala”"),
         (["sala"], {}, "although many requests name it"),
         (["noticias"], {}, "No message has that topic"),
         (["sala"], {"has_publisher": False}, "no publisher is connected to proxy"),
@@ -343,7 +346,7 @@ def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(he
     system.chat(2).announce("beta")
     summary = tapped(system.chat(20).wire, names=NAMES).summary()
     assert [found.code for found in summary.findings] == expected
-    assert any("whether alfa gave way" in problem for problem in summary.problems) == hears
+    assert any("whether alfa stepped down" in problem for problem in summary.problems) == hears
 
 
 @pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}])
@@ -360,7 +363,7 @@ def test_one_sided_capture_accuses_nobody_and_says_what_it_lacks(address, end):
     wire.packets = [one for one in wire.packets if getattr(one, end)[0] == address]
     summary = tapped(wire).summary()
     assert summary.findings == []
-    assert any("one direction only" in sentence for sentence in summary.unexamined)
+    assert any("only one direction" in sentence for sentence in summary.unexamined)
 
 
 def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
@@ -372,9 +375,9 @@ def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
     summary = tapped(wire, names=NAMES).summary()
     assert {code: count for code, count in summary.examined.items() if count} == {"connections": 2, "replies": 1}
     assert [sentence.partition(".")[0] for sentence in summary.unexamined] == [
-        "The capture ends while ana waits for alfa to answer “list”",
-        "The traffic lasts less than 10 s, and several mistakes take that long to show",
-        "None of these was recognised: subscriptions, publications, Lamport values, heartbeats, announcements",
+        "The capture ends with ana waiting for alfa to reply to “list”",
+        "There is less than 10 s of traffic, and some mistakes take that long to show up",
+        "Not recognised in the traffic: subscriptions, publications, Lamport timestamps, heartbeats, announcements",
     ]
 
 

@@ -214,7 +214,7 @@ def test_cut_off_or_damaged_capture_shows_what_came_before(write):
     packets = talk().packets
     whole, begin = write(packets), write(packets[:-1]).removesuffix(write([])[-16:] if write is pcapng else b"")
     for data, word in (
-        (whole[: len(begin) + 40], "cut off"),
+        (whole[: len(begin) + 40], "truncated"),
         (begin + b"\xee" * 99, "damaged"),
         (begin + bytes(99), "damaged"),
     ):

@@ -58,7 +58,7 @@ def test_findings_on_one_address_name_the_programs(read):
     ]
     assert (
         texts
-        == [["bia got no reply from alfa to its request “history”.", "beta never sent a heartbeat to reference."]] * 2
+        == [["bia got no reply from alfa to its “history” request.", "beta never sent a heartbeat to reference."]] * 2
     )
 
 
@@ -104,7 +104,7 @@ def test_socket_that_nothing_places_is_unknown_with_its_reason(read):
     assert [(host.role, host.reason) for host in summary.hosts if host.name not in EXPECTED] == [
         ("unknown", "unjoined")
     ] * 3
-    assert any("to which program these sockets belong: PUB:" in sentence for sentence in summary.unexamined)
+    assert any("to a program: PUB:" in sentence for sentence in summary.unexamined)
 
 
 def test_socket_for_one_question_is_placed_by_a_name_in_a_numbered_field(read):

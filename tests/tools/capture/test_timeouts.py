@@ -16,7 +16,7 @@ def test_client_that_retries_on_a_new_socket_has_given_up():
     near.send(b"", b"price")
     far.send(b"", b"nine")
     (found,) = findings(idle(wire, 6))
-    assert found.text == "ana gave up on its request “price” to alfa after 1.0 s."
+    assert found.text == "ana gave up on its “price” request to alfa after 1.0 s."
     assert found.cure.startswith("If alfa is only slow, let ana wait longer than 1.0 s.")
     assert [line for line in tapped(wire).summary().unexamined if "stuck" in line] == []
 

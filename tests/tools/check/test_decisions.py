@@ -50,7 +50,7 @@ def test_decisions_close_the_range_and_are_marked_in_table_csv_json_and_page(out
     assert "✓ P23*" in capsys.readouterr().out
     assert "✓*" in (out / "index.html").read_text("utf-8")
     page = (out / small_class()[1].page).read_text("utf-8")
-    assert ("The teacher decided: points given." in page, "&lt;img" in page, "<img" in page) == (True, True, False)
+    assert ("Teacher's decision: points awarded." in page, "&lt;img" in page, "<img" in page) == (True, True, False)
     rows_of(out, "--json")
     ana = json.loads(capsys.readouterr().out)["groups"][0]
     assert ana["decisions"] == [{"rule": "P23", "result": "ok", "checked": "wrong", "remark": "a race"}]
@@ -62,7 +62,7 @@ def test_decision_stays_if_the_check_changes_its_mind_or_the_group_is_absent_and
     before = (out / "decisions.toml").read_bytes()
     assert rows_of(out)[1]["ana"]["P28"] == "wrong"
     printed = capsys.readouterr().out
-    assert ("Look again at P28." in printed, "gone P1" in printed) == (True, True)
+    assert ("Review P28." in printed, "gone P1" in printed) == (True, True)
     assert (out / "decisions.toml").read_bytes() == before
 
 
@@ -98,7 +98,7 @@ def test_any_name_and_remark_come_back(tmp_path_factory, text):
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        (f"format = 3\n{ENTRY}more = 1", "reads only formats up to 2"),
+        (f"format = 3\n{ENTRY}more = 1", "reads formats up to 2"),
         (ENTRY.replace('"ok"', '"maybe"'), ":4: "),
         (ENTRY.replace("P25", "P99"), "no rule P99"),
         (ENTRY.replace("group", "grupo"), "decisions.toml:"),
@@ -136,7 +136,7 @@ def test_decision_for_an_earlier_hand_in_is_named_but_not_after_a_mere_download(
     def warns_after_handing_in(text):
         source.write_text(text, "utf-8")
         main(["check", "folder", str(tmp_path / "class"), "--out", str(tmp_path / "out"), "--lang", "en"])
-        return "You decided for an earlier hand-in. Look again at P1." in capsys.readouterr().out
+        return "Your decision was for an earlier submission. Review P1." in capsys.readouterr().out
 
     assert not warns_after_handing_in("first")
     (tmp_path / "out/decisions.toml").write_text('[[decision]]\ngroup = "g1"\nrule = "P1"\nresult = "wrong"\n', "utf-8")

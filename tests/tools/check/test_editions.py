@@ -55,7 +55,7 @@ def test_copy_of_a_built_in_file_is_the_same_edition(tmp_path):
 @pytest.mark.parametrize(
     ("text", "line", "cause"),
     [
-        ("", 1, "no demands"),
+        ("", 1, "no requirements"),
         ('\nbased_on = "1999"', 2, "based_on must be"),
         ('based_on = "2026"\nwithout = ["eleicao"]', 2, "eleicao"),
         ('based_on = "2026"\nwithout = "proxy"', 2, "a list"),

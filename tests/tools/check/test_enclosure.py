@@ -44,7 +44,7 @@ def test_python_behind_a_virtual_environment_stays_visible(tmp_path, monkeypatch
 def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):
     build = (sys.executable, "-c", "print('Main.java:3: error: ; expected'); print('1 error'); raise SystemExit(1)")
     report = run_enclosed(CheckJob("client", Recipe(("true",), str(tmp_path), build=build)))
-    assert (report.error_text, report.verdicts) == ("The program did not build: Main.java:3: error: ; expected", ())
+    assert (report.error_text, report.verdicts) == ("The program failed to build: Main.java:3: error: ; expected", ())
 
 
 def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
@@ -59,7 +59,7 @@ def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypa
     calls: list[tuple[object, ...]] = []
     monkeypatch.setattr(sandbox, "_call", lambda *words: calls.append(words))
     for attempt in (sandbox.restrict_process, lambda: sandbox.enter_sandbox(sandbox.Sandbox(tmp_path, "host", {}), ())):
-        with pytest.raises(sandbox.EnclosureError, match="not in namespaces of its own"):
+        with pytest.raises(sandbox.EnclosureError, match="not running in its own namespaces"):
             attempt()
     monkeypatch.setattr(sandbox, "_require_enclosure", lambda: None)
     with pytest.raises(sandbox.EnclosureError, match="unshare"):
@@ -86,7 +86,8 @@ def test_command_is_read_as_a_student_means_it(line, words):
 
 
 @pytest.mark.parametrize(
-    ("command", "cause"), [("run.bat", "only on Windows"), ("./chat", "compiled first"), ("nodde", "not installed")]
+    ("command", "cause"),
+    [("run.bat", "only runs on Windows"), ("./chat", "needs compiling first"), ("nodde", "not installed")],
 )
 def test_command_that_cannot_run_names_the_cause(tmp_path, command, cause):
     (tmp_path / "run.bat").write_text("node main.js")

@@ -41,7 +41,7 @@ NOTES = {
     "07-forks": "64 processes",
     "08-memory": "512 MiB",
     "10-asks": "Qual é a senha?",
-    "11-build": "did not build",
+    "11-build": "failed to build",
     "12-empty": "no check.toml",
 }
 

@@ -57,7 +57,7 @@ def test_project_is_found_in_a_zip_in_a_folder_beside_the_teachers_skeleton(tmp_
     zipped(tmp_path / "g1/entrega.zip", files)
     project = open_project(tmp_path / "g1", tmp_path / "scratch")
     assert project.compose.as_posix() == "p/src/docker-compose.yml"
-    assert project.notes == ["p/src/docker-compose.yml was used, and not p/the-base/docker-compose.yml."]
+    assert project.notes == ["p/src/docker-compose.yml was used rather than p/the-base/docker-compose.yml."]
 
 
 @pytest.mark.parametrize(("part", "used"), [(None, "parte3"), (2, "parte2")])
@@ -108,7 +108,7 @@ def test_archive_with_the_project_is_opened_whatever_lies_beside_it(tmp_path, ot
 
 @pytest.mark.parametrize("name", ["/out", "\\out", "//host/out", "../out", "a/../../out", "..\\out", "C:/out"])
 def test_entry_that_leads_outside_is_refused(tmp_path, name):
-    with pytest.raises(ArchiveError, match="leads outside"):
+    with pytest.raises(ArchiveError, match="points outside"):
         unpack(zipped(tmp_path / "g.zip", {name: "x"}), tmp_path / "in")
     assert not (tmp_path / "out").exists()
 
@@ -167,7 +167,7 @@ def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_cl
         ("good", "0", "2.5"),
         *((name, "", "") for name in ("odd", "torn", "unbuilt", "void")),
     ]
-    assert all(row["note"].startswith("not judged. ") for row in rows[3:])
+    assert all(row["note"].startswith("not graded. ") for row in rows[3:])
     assert tables.subjects(groups) == [("P9", 2, 3)]
     assert [class_status(some) for some in (groups, groups[2:], groups[2:3])] == [1, 3, 0]
     assert len(ElementTree.fromstring(tables.folder_junit(groups)).findall("testsuite")) == len(groups)
@@ -207,7 +207,7 @@ def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path
     path.write_bytes(encode_record(record))
     assert judge(read_record(path)) == judge(record)
     path.write_bytes(encode_record(record)[:100])
-    with pytest.raises(ExplainedError, match="not a record"):
+    with pytest.raises(ExplainedError, match="not a `coreto check system` record"):
         read_record(path)
 
 

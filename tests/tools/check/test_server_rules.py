@@ -131,6 +131,6 @@ def test_election_is_wrong_only_if_the_servers_never_agree(names, expected):
 
 
 def test_missing_data_gets_no_verdict_if_the_server_could_not_reach_an_address():
-    assert failures("server", with_act(SERVER, "spread", missing="users", doubt="nothing listens")) == {
+    assert failures("server", with_act(SERVER, "spread", missing="users", doubt="nothing is listening")) == {
         "S11": "no verdict"
     }

@@ -29,7 +29,7 @@ def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
     record = recorded("", part=3)
     kill = next(act for act in record.actions if act.kind == "kill")
     (stop,) = judge(with_exit(record, "b1", kill.time + 0.01)).stops
-    assert stop.text == f"b1 exited with status 1. The check had just killed {kill.name}."
+    assert stop.text == f"b1 exited with status 1. The checker had just killed {kill.name}."
     assert stop.lines[-1] == "KeyError: 'x'"
 
 

@@ -41,5 +41,5 @@ def test_podman_as_root_gets_a_wall_or_runs_nothing(tmp_path):
     network, _visitor, wall, _look = created(Noting(EngineTraits(name="Podman")), tmp_path)
     assert ("--internal" in network, "inhibit_ipv4" in network) == (True, False)
     assert ("flags owner" in wall, 'iifname "corun-0" drop' in wall) == (True, True)
-    with pytest.raises(ComposeError, match="cannot keep the project away"):
+    with pytest.raises(ComposeError, match="cannot isolate the project"):
         created(Noting(EngineTraits(name="Podman"), failing="exec"), tmp_path)

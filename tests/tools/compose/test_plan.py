@@ -70,7 +70,7 @@ def test_other_services_are_named_by_their_first_container(tmp_path):
     sharing = {"network_mode": "service:b", "ipc": "service:b", "pid": "service:b", "volumes_from": ["b:ro"]}
     service = written(planned(tmp_path, a=sharing, b={"scale": 2}))["services"]["a"]
     assert [service[key] for key in sharing] == [*["service:b-1"] * 3, ["b-1:ro"]]
-    with pytest.raises(ComposeError, match="no service b"):
+    with pytest.raises(ComposeError, match="no service named b"):
         written(planned(tmp_path, a=sharing))
 
 
@@ -111,7 +111,7 @@ def test_containers_are_limited_in_number_and_none_takes_anothers_name(tmp_path)
         planned(tmp_path, a={"scale": 26}, b={"scale": -5})
     plan = planned(tmp_path, a={"scale": 23}, b={"container_name": "a-1"}, coreto={})
     assert list(plan.containers)[-2:] == ["a-1-1", "coreto-1"]
-    with pytest.raises(ComposeError, match="no service c"):
+    with pytest.raises(ComposeError, match="no service named c"):
         plan.add("c")
     assert [plan.add("a").number for _more in range(10)] == list(range(24, 34))
     with pytest.raises(ComposeError, match="No more containers"):

@@ -32,13 +32,13 @@ REFUSED = {
     "post_start: [{command: id, privileged: true}]": "`post_start`",
     "use_api_socket: true": "`use_api_socket`",
     "provider: {type: other}": "`provider`",
-    "volumes: ['/var/run/docker.sock:/engine']": "outside the project's folder, to /var/run/docker.sock",
-    "volumes: ['../beside:/data']": "`volumes` leads outside the project's folder, to ../beside",
+    "volumes: ['/var/run/docker.sock:/engine']": "outside the project folder, to /var/run/docker.sock",
+    "volumes: ['../beside:/data']": "`volumes` points outside the project folder, to ../beside",
     "volumes: [{type: npipe, source: engine, target: /engine}]": "`volumes.type: npipe`",
-    "build: ..": "`build.context` leads outside",
-    "build: 'https://project.invalid/other.git'": "`build.context` leads outside",
-    "build: {context: ., dockerfile: ../Dockerfile}": "`build.dockerfile` leads outside",
-    "build: {context: ., additional_contexts: {more: ..}}": "`build.additional_contexts` leads outside",
+    "build: ..": "`build.context` points outside",
+    "build: 'https://project.invalid/other.git'": "`build.context` points outside",
+    "build: {context: ., dockerfile: ../Dockerfile}": "`build.dockerfile` points outside",
+    "build: {context: ., additional_contexts: {more: ..}}": "`build.additional_contexts` points outside",
     "build: {context: ., network: host}": "`build.network: host`",
     "build: {context: ., ssh: [default]}": "`build.ssh`",
     "build: {context: ., privileged: true}": "`build.privileged`",
@@ -49,9 +49,9 @@ REFUSED_BESIDE = {
     ("volumes: ['own:/data']", "volumes: {own: {driver: other}}"): "`volumes.driver`",
     ("volumes: ['own:/data']", "volumes: {own: {driver_opts: {o: bind, device: /srv}}}"): "`volumes.driver_opts`",
     ("networks: [own]", "networks: {own: {driver: macvlan}}"): "`networks.driver: macvlan`",
-    ("secrets: [own]", "secrets: {own: {file: ../beside}}"): "`secrets` leads outside",
+    ("secrets: [own]", "secrets: {own: {file: ../beside}}"): "`secrets` points outside",
     ("secrets: [own]", "secrets: {own: {environment: TOKEN}}"): "`secrets.environment`",
-    ("configs: [own]", "configs: {own: {file: ../beside}}"): "`configs` leads outside",
+    ("configs: [own]", "configs: {own: {file: ../beside}}"): "`configs` points outside",
     ("env_file: ../beside", ""): "env_file must name a file in the project's folder",
     ("env_file: [{path: /srv/beside, required: false}]", ""): "not /srv/beside",
     ("env_file: '${UP}/beside'", ""): "not ${UP}/beside",
@@ -173,7 +173,7 @@ def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):
         (tmp_path / name).touch()
     assert find_compose_file(tmp_path).file == tmp_path / "src/docker-compose.yml"
     (tmp_path / "src/old").rename(tmp_path / "old")
-    assert find_compose_file(tmp_path).note == "src/docker-compose.yml was used, and not old/compose.yaml."
+    assert find_compose_file(tmp_path).note == "src/docker-compose.yml was used rather than old/compose.yaml."
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
@@ -189,7 +189,7 @@ def test_copy_keeps_links_inside_the_copy_and_refuses_one_that_leads_out(tmp_pat
     assert sorted(path.name for path in (tmp_path / "copy").iterdir()) == ["data", "inside"]
     assert (tmp_path / "copy/inside").resolve() == tmp_path.resolve() / "copy/data"
     (folder / "data/out").symlink_to("../..")
-    with pytest.raises(RefusedError, match="The link data/out leads outside"):
+    with pytest.raises(RefusedError, match="The link data/out points outside"):
         copy_project(folder, tmp_path / "second")
 
 

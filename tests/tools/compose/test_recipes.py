@@ -98,9 +98,9 @@ def test_image_named_like_its_own_base_is_no_base_of_the_others(jobs_of):
 @pytest.mark.parametrize(
     ("services", "reason"),
     [
-        ({"a": {"text": "FROM group-b"}, "b": {"text": "FROM group-a"}}, "a, b are built from each other"),
-        ({"a": {"build": {"dockerfile": "Other"}}}, "a cannot be built: there is no file a/Other"),
-        ({"a": {"build": {"secrets": [{"source": "s"}]}}}, "a cannot be built. Docker builds without BuildKit"),
+        ({"a": {"text": "FROM group-b"}, "b": {"text": "FROM group-a"}}, "a, b have a circular build dependency"),
+        ({"a": {"build": {"dockerfile": "Other"}}}, "a cannot be built: a/Other"),
+        ({"a": {"build": {"secrets": [{"source": "s"}]}}}, "a cannot be built. Docker is building without BuildKit"),
     ],
 )
 def test_build_that_cannot_work_gets_one_sentence_before_it_starts(jobs_of, services, reason):

@@ -109,7 +109,7 @@ def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
         assert run.faults().links == ()
 
         run.inject(Drop.read("bot-1 -> broker 30%"))
-        with pytest.raises(ComposeError, match="only /partition and /drop"):
+        with pytest.raises(ComposeError, match="Only /partition and /drop"):
             run.inject(Delay.read("alfa beta 1s"))
         if engine.traits.can_pause:
             run.pause("alfa")
@@ -197,7 +197,7 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
     assert seen.lives == {"walls": ["started", 0], "inner": ["started", 137 * limited], "flood": ["started", 1]}
     assert "KeyError: 3" in seen.lines["flood"][-10:]
     assert max(map(len, seen.lines["flood"])) <= 2000
-    left_out = [int(line.split()[1]) for line in seen.lines["flood"] if "were left out" in line]
+    left_out = [int(line.split()[1]) for line in seen.lines["flood"] if "were omitted" in line]
     assert left_out
     assert sum(left_out) + seen.lines["flood"].count("line") >= 4990  # the traceback may have cut a line in two
     assert not run.folder.exists()
@@ -208,7 +208,7 @@ def test_failing_build_names_the_service_and_its_last_lines(engine, tmp_path):
     (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) >&2 && false {mark}\n")
     with ProjectRun(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
         run.build()
-    assert str(failure.value) == "The image of server could not be built or downloaded."
+    assert str(failure.value) == "The image for server could not be built or downloaded."
     assert any("missing-42" in line for line in failure.value.lines)
     assert "\x1b" not in "".join(failure.value.lines)  # the classic builder shows a step's errors in red
     assert left_behind(engine, name_of(run)) == []
@@ -240,11 +240,11 @@ def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_
     """
     with ProjectRun(engine, small_project(tmp_path, services), Seen(), limits=ProjectLimits(run_seconds=1)) as run:
         run.build()
-        with pytest.raises(ComposeError, match=r"Not every container has started.*no-such-program"):
+        with pytest.raises(ComposeError, match=r"Some containers did not start.*no-such-program"):
             run.start()
         assert (run.state("good"), run.state("bad")) == ("running", "created")
         assert run.ended.wait(SECONDS)
-        assert run.end_reason == "The project was stopped, because it has run for 1 s."
+        assert run.end_reason == "The project was stopped because it had been running for 1 s."
         assert not engine.inspect(f"{name_of(run)}-good")[0]["State"]["Running"]
 
 

@@ -164,7 +164,7 @@ def check_folder(path: Path) -> Iterator[Finding]:
         yield Finding("folder", FAIL, result, _("Choose another folder with --data, or use --ephemeral."))
         return
     free_bytes = shutil.disk_usage(existing_folder).free
-    result = _("{folder} can be used; {room} MB are free.", folder=path, room=free_bytes // 1024**2)
+    result = _("{folder} is usable, with {room} MB free.", folder=path, room=free_bytes // 1024**2)
     if free_bytes < FREE_BYTES_GOOD:
         level = FAIL if free_bytes < FREE_BYTES_MIN else WARN
         yield Finding("folder", level, result, _("Free some space, or choose another disk with --data."))
@@ -193,8 +193,8 @@ def check_sync(path: Path) -> Iterator[Finding]:
         )
     elif sync_ms < SYNC_NONE_MS:
         result = _(
-            "Writing to this disk takes no time: either the disk is held in memory, or it reports "
-            "data as written before it really is."
+            "Writes to this disk are instant: either it is a RAM disk, or it reports data as written before it really "
+            "is."
         )
         yield Finding("sync", WARN, result, _("Acknowledged messages may be lost in a power cut."))
     else:
@@ -259,7 +259,7 @@ def check_terminal() -> Iterator[Finding]:
             else _("Set LANG=C.UTF-8.")
         )
         result = _(
-            "The output encoding is {encoding}: characters that it does not contain are shown as codes.",
+            "The output encoding is {encoding}: unsupported characters are shown as escape codes.",
             encoding=encoding,
         )
         yield Finding("terminal", WARN, result, advice)
@@ -328,12 +328,10 @@ def check_ports(base_port: int, folder: Path) -> Iterator[Finding]:
         )
     elif DataFolder(folder).is_in_use():
         result = _(
-            "The ports are in use by the cluster with the data folder {folder}, which has not answered in time.",
+            "The ports are in use by the cluster with the data folder {folder}, which did not respond in time.",
             folder=folder,
         )
-        yield Finding(
-            "ports", WARN, result, _("Wait a moment. If the cluster still does not answer, stop it and start it again.")
-        )
+        yield Finding("ports", WARN, result, _("Wait a moment. If the cluster still isn't responding, restart it."))
     else:
         numbers = ", ".join(map(str, busy_ports))
         advice = _(
@@ -374,8 +372,8 @@ def check_names() -> Iterator[Finding]:
         yield Finding("names", WARN, result, advice)
     elif unknown_names:
         result = _(
-            "This machine does not know the host names {names}. If a program has an address such as "
-            "`tcp://broker:5555` in its code, add this line to {file}: {line}",
+            "This machine cannot resolve the host names {names}. If a program hard-codes an address such as "
+            "`tcp://broker:5555`, add this line to {file}: {line}",
             names=", ".join(f"`{name}`" for name in unknown_names),
             file=_hosts_file(),
             line=line,
@@ -417,7 +415,7 @@ def check_firewall(base_port: int) -> Iterator[Finding]:
     if sys.platform == "win32":
         result = block_rule_advice() or _(
             "Windows asks once whether Coreto may accept connections. Allow it for public networks too if the room's "
-            "network is marked public or unidentified. If you cancel, or are no administrator, Windows creates a "
+            "network is marked public or unidentified. If you cancel, or are not an administrator, Windows creates a "
             "block rule."
         )
         port_ranges = ",".join(f"{first}-{last}" for first, last in ranges)
@@ -429,11 +427,11 @@ def check_firewall(base_port: int) -> Iterator[Finding]:
         result = f"{result} {outgoing_advice()}"
         command = _("System Settings, Network, Firewall")
     elif UFW.exists() and "ENABLED=yes" in UFW.read_text("utf-8", "replace"):
-        result = _("The firewall ufw is on.")
+        result = _("The ufw firewall is on.")
         port_ranges = ",".join(f"{first}:{last}" for first, last in ranges)
         command = f"sudo ufw allow proto tcp from any to any port {port_ranges}"
     elif FIREWALLD.exists():
-        result = _("The firewall firewalld is on.")
+        result = _("The firewalld service is on.")
         command = " ".join(["sudo firewall-cmd", *(f"--add-port={first}-{last}/tcp" for first, last in ranges)])
     else:
         yield Finding("firewall", OK, _("No active firewall was found."))
@@ -445,7 +443,7 @@ def check_firewall(base_port: int) -> Iterator[Finding]:
 def check_app_control() -> Iterator[Finding]:
     """Only Windows has Smart App Control, so it is mentioned only when it is on."""
     if advice := app_control_advice():
-        yield Finding("signature", WARN, _("Windows checks the signatures of programs."), advice)
+        yield Finding("signature", WARN, _("Windows checks program signatures."), advice)
 
 
 def check_other_machine(host: str, base_port: int) -> Iterator[Finding]:
@@ -470,13 +468,13 @@ def check_other_machine(host: str, base_port: int) -> Iterator[Finding]:
         end_context(context)
     if abs(offset) > OFFSET_MAX:
         result = _(
-            "{host} answers, but its clock differs from this machine's by {offset} s.",
+            "{host} is responding, but its clock differs from this machine's by {offset} s.",
             host=host,
             offset=f"{offset:+.1f}",
         )
         yield Finding("other", WARN, result, _("Turn on automatic time on both machines."))
     else:
-        yield Finding("other", OK, _("{host} answers, and the clocks agree.", host=host))
+        yield Finding("other", OK, _("{host} is responding, and the clocks agree.", host=host))
 
 
 def _ports(base_port: int) -> list[int]:

@@ -65,7 +65,7 @@ def _solution_of(chapter: Chapter, pages: dict[str, bytes]) -> str:
     has_starter = str(path.with_name(file_name)) in pages
     if source is None or not has_starter:
         return ""
-    heading = _("The whole solution")
+    heading = _("Full solution")
     return f"\n## {heading}\n\n```python\n{source.decode()}```\n"
 
 

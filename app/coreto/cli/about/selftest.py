@@ -62,7 +62,11 @@ def _missing_part() -> str:
     code = "overloaded"
     if Catalogue("pt").sentence(code) == SENTENCES[code]:
         return _("The Portuguese translation is missing: reinstall Coreto.")
-    return "" if _can_use_key() else _("Encryption fails on this machine, so other machines cannot join its clusters.")
+    return (
+        ""
+        if _can_use_key()
+        else _("Encryption does not work on this machine, so other machines cannot join its clusters.")
+    )
 
 
 def _can_use_key() -> bool:

@@ -42,7 +42,7 @@ GROUPS = (
 
 def overview(*, is_complete: bool = False) -> str:
     usage = _("usage: coreto [COMMAND] [OPTIONS]")
-    lines = [usage, _("A distributed chat that is also a laboratory of distributed systems.")]
+    lines = [usage, _("A replicated chat that is also a distributed systems lab.")]
     for group in GROUPS:
         if is_complete:
             lines += ["", _(group.heading), *_rows(f"{group.first} {group.further}".split())]
@@ -53,8 +53,8 @@ def overview(*, is_complete: bool = False) -> str:
     lines.append("")
     if not is_complete:
         lines.append(_("All commands: coreto help"))
-    lines.append(_("The options of a command: coreto COMMAND --help"))
-    lines.append(_("The version: coreto --version"))
+    lines.append(_("Command options: coreto COMMAND --help"))
+    lines.append(_("Version: coreto --version"))
     columns = shutil.get_terminal_size().columns - 1
     return "".join(f"{part}\n" for line in lines for part in fit_line(line, columns))
 

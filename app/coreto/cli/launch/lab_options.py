@@ -27,7 +27,7 @@ def with_remembered_lab(options: UpOptions) -> UpOptions:
     """Return the options, with the values stored in the data folder in place of the defaults."""
     folder = DataFolder(cluster_folder(options.data))
     if options.take_over and options.ephemeral:
-        raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
+        raise CommandError(_("A lab's first machine needs a data folder: leave out --ephemeral."), USAGE)
     # Only a cluster that has listened on the network has a key.
     has_key = os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- `Path.exists` raises in an unreadable folder
     was_open_to_network = not options.ephemeral and has_key
@@ -98,11 +98,12 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
         end_context(context)
     names = ", ".join(server.name for server in live_servers)
     if servers_follow:
-        say(_("This is the first machine of the lab now. These servers are told to follow it: {names}.", names=names))
+        say(_("This is now the lab's first machine. These servers will be told to switch to it: {names}.", names=names))
     else:
         say(
             _(
-                "Without --teacher, no server follows by itself: restart {names}, one at a time, with --host {host}.",
+                "Without --teacher, the servers won't switch over automatically: restart {names}, one at a time, with "
+                "--host {host}.",
                 names=names,
                 host=options.listen if options.listen not in (LOOPBACK, EVERYWHERE) else room_host(),
             )

@@ -156,8 +156,8 @@ def unknown_host_error(options: RoleOptions) -> str:
     if is_known(options.host):
         return ""
     return _(
-        "This machine does not know a host called {host}: check the spelling, or write its address "
-        "(for example: 192.168.0.7).",
+        "This machine cannot resolve the host {host}: check the spelling, or use its address (for example: "
+        "192.168.0.7).",
         host=options.host,
     )
 
@@ -233,7 +233,8 @@ def run_key(options: argparse.Namespace) -> int:
         if is_new:
             say(
                 _(
-                    "This code is new, because {folder} had none. For a cluster with another folder, add its --data.",
+                    "This code is new, because {folder} had none. If your cluster uses another folder, pass it with "
+                    "--data.",
                     folder=folder,
                 )
             )
@@ -248,7 +249,7 @@ def role_key(options: RoleOptions, folder: Path | None = None) -> ClusterKey | N
     key cannot be read. With --no-key there is none, and the process trusts its network from now on."""
     if options.no_key:
         if options.join is not None:
-            raise CommandError(_("--no-key and --join exclude each other: leave out one of them."), USAGE)
+            raise CommandError(_("--no-key and --join cannot be used together: leave one out."), USAGE)
         trust_network()
         return None
     if options.join is not None:

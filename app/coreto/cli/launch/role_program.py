@@ -359,7 +359,7 @@ class _JoinedServer(_StandaloneRole):
         if self._has_advised_take_over:
             self._has_advised_take_over = False
             _print_with_time(
-                _("The first machine ({first}) answers again: do not replace it.", first=self._first_machine_host)
+                _("The first machine ({first}) is responding again: do not replace it.", first=self._first_machine_host)
             )
 
     def _host_for_others(self) -> str:
@@ -376,8 +376,8 @@ class _JoinedServer(_StandaloneRole):
             self._has_advised_take_over = True
             _print_with_time(
                 _(
-                    "The first machine ({first}) does not answer this one, but may work for the others: look at its "
-                    "screen. Meanwhile, try `coreto chat --host {host}`. If it is lost, the teacher runs "
+                    "The first machine ({first}) is unreachable from here, but may work for the others: check its "
+                    "screen. Meanwhile, try `coreto chat --host {host}`. If it is lost, the teacher should run "
                     "`coreto up --take-over {host}` with the codes: see `coreto guide lab`.",
                     first=self._first_machine_host,
                     host=self._host_for_others(),
@@ -396,7 +396,7 @@ class _JoinedServer(_StandaloneRole):
             self._reporting.send_command(self._first_machine_host.encode())
             _print_with_time(
                 _(
-                    "The first machine is at {host} now, and {name} follows it.",
+                    "The first machine is now at {host}, and {name} has switched to it.",
                     host=self._first_machine_host,
                     name=self._name,
                 )

@@ -383,8 +383,8 @@ def _server_notice(config: ServerConfig, role: Worker, *, is_new: bool) -> str:
         sentences.append(
             plural(
                 missing_servers,
-                N_("The new cluster forms when one other server has started the same way."),
-                N_("The new cluster forms when {count} other servers have started the same way."),
+                N_("The new cluster will form once one other server is started the same way."),
+                N_("The new cluster will form once {count} other servers are started the same way."),
             )
         )
     return " ".join(sentences)

@@ -62,7 +62,8 @@ def saved_name_notice(name: str) -> str:
     if name in (host, host.partition(".")[0]):
         return ""
     return _(
-        "This server keeps the name {name}, from {file}. If this machine is a clone, choose its own with --name.",
+        "This server keeps the name {name}, from {file}. If this machine is a clone, give it a different name with "
+        "--name.",
         name=name,
         file=default_folder(NAME_FILE),
     )
@@ -75,7 +76,7 @@ def name_of_this_machine() -> str:
         return clean_name(host if len(host) <= NAME_CHARACTERS else host.partition(".")[0])
     except RefusalError as refusal:
         message = _(
-            "Give the server a name with --name: it cannot have that of this machine, {host}. {reason}",
+            "Give the server a name with --name: it cannot use this machine's name, {host}. {reason}",
             host=host,
             reason=_(SENTENCES[refusal.rule], **refusal.fields),
         )

@@ -195,7 +195,8 @@ def _page_line(address: str, options: UpOptions) -> str:
     if options.no_repl and not (sys.stdout.isatty() and sys.stderr.isatty()):
         address_without_key = address.partition("#")[0]
         return _(
-            "The page is at {address}. To get the address with its key: coreto exec page", address=address_without_key
+            "The web interface is at {address}. To get the address with its key: coreto exec page",
+            address=address_without_key,
         )
     return _("See it in your browser: {address}", address=address)
 
@@ -205,7 +206,13 @@ def _open_page(page: LivePage, cluster: Cluster, options: UpOptions) -> str:
     try:
         address = page.open(cluster, cluster.description.addresses, cluster.description.owner, say)
     except OSError as error:
-        say(_("The page cannot be opened at {host} ({reason}).", host=options.listen, reason=error.strerror or error))
+        say(
+            _(
+                "The web interface cannot be started at {host} ({reason}).",
+                host=options.listen,
+                reason=error.strerror or error,
+            )
+        )
         return ""
     # `is_alone`: the program was started by a double click on Windows.
     if options.open_page or (is_alone() and not options.no_repl):
@@ -225,8 +232,8 @@ def _join_running_cluster(folder: DataFolder, options: UpOptions, script: TextIO
             raise CommandError(in_use_elsewhere_message(machine, folder.path)) from None
         raise CommandError(
             _(
-                "Another program is using the folder {folder} and does not answer: stop it, or choose another folder "
-                "with --data.",
+                "Another program is using the folder {folder} and is not responding: stop it, or choose another "
+                "folder with --data.",
                 folder=folder.path,
             )
         ) from None
@@ -296,7 +303,7 @@ def _welcome_lines(info: dict[str, Any], options: UpOptions) -> list[str]:
     as_threads = _("Running in this terminal: reference, broker, proxy, servers {names}.", names=names)
     as_processes = _("Running as separate processes: reference, broker, proxy, servers {names}.", names=names)
     data_is_kept = _("Clients connect to {broker}; data is kept in {data}.", **info)
-    data_is_deleted = _("Clients connect to {broker}; data is deleted at the end, from {data}.", **info)
+    data_is_deleted = _("Clients connect to {broker}; data is deleted on exit from {data}.", **info)
     roles_line = as_processes if options.processes else as_threads
     data_line = data_is_deleted if options.ephemeral else data_is_kept
     return [roles_line, data_line, _first_steps_hint()]

@@ -63,8 +63,7 @@ def require_default_folder(data: Path) -> None:
     if not data.exists() and (server_folders := default_server_folders()):
         raise FolderError(
             _(
-                "This machine has only data of servers that were started on their own. Choose the folder with --data: "
-                "{folders}",
+                "This machine only has data from standalone servers. Choose the folder with --data: {folders}",
                 folders=", ".join(f'"{folder}"' for folder in server_folders),
             )
         )
@@ -121,8 +120,8 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
 
 def _incomplete_copy_warning(absent_names: Sequence[str]) -> str:
     return _(
-        "This copy may lack acknowledged messages: those that {names} stored while the copied machine was off or cut "
-        "off. It lacks none if /status showed no missing entries there, and nobody wrote afterwards.",
+        "This copy may lack acknowledged messages: any that {names} stored while the copied machine was off or cut "
+        "off. It is complete if /status showed no missing entries there, and nobody wrote afterwards.",
         names=", ".join(absent_names),
     )
 
@@ -154,7 +153,7 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
             say(
                 _(
                     "A majority of the servers in {folder} are intact, so the cluster needs no recovery. Because of "
-                    "--yes, a new cluster is made anyway. The old files are kept in that folder.",
+                    "--yes, a new cluster will be created anyway. The old files are kept in that folder.",
                     folder=data,
                 )
             )
@@ -185,9 +184,9 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
 
 def _recovery_warning(source_server: FileSummary, data: Path) -> str:
     return _(
-        "This makes a NEW cluster from the data of {name}, {extent}. Messages that only other servers "
-        "of the old cluster {cluster} had stored are LOST, even acknowledged ones, and those servers can never "
-        "join the new cluster. The old files are kept in {folder}.",
+        "This creates a NEW cluster from {name}'s data, {extent}. Messages that only other servers of the old cluster "
+        "{cluster} had stored are LOST, even acknowledged ones, and those servers can never join the new cluster. The "
+        "old files are kept in {folder}.",
         name=source_server.bootstrap_record.name,
         extent=_log_extent(source_server.last.index),
         cluster=source_server.bootstrap_record.cluster,
@@ -202,7 +201,7 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
         refuse_too_few(offline, options.names)
         if offline.is_reference or names == [REFERENCE]:
             warning = _(
-                "This wipes the data of the reference in {folder}. It holds no messages, and the servers will send it "
+                "This wipes the reference's data in {folder}. It holds no messages, and the servers will send it "
                 "their ranks again.",
                 folder=data,
             )
@@ -274,10 +273,10 @@ def confirm(options: argparse.Namespace, warning: str, confirmation_word: str) -
         return
     say(warning)
     if sys.stdin.isatty():
-        say(_("Type {word} to go on:", word=confirmation_word))
+        say(_("Type {word} to continue:", word=confirmation_word))
         answer = sys.stdin.readline()
     else:
-        say(_("Type {word} to go on (a script can use --yes):", word=confirmation_word))
+        say(_("Type {word} to continue (a script can use --yes):", word=confirmation_word))
         answer = read_line(sys.stdin, math.inf)
     if answer.strip() != confirmation_word:
         raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=confirmation_word))
@@ -296,8 +295,8 @@ def _report_new_cluster(
     # The database lies directly in the folder if that belongs to a single server, and not to `coreto up`.
     if (data / FILE_NAME).exists():
         template = N_(
-            "{folder} now holds the log of {names}, {extent}, for a new cluster. Its first start copies that log to "
-            "new servers: s1, s2 and so on."
+            "{folder} now holds the log of {names}, {extent}, for a new cluster. On its first start, that log is "
+            "copied to new servers: s1, s2 and so on."
         )
     else:
         template = N_("{folder} now holds the new cluster {cluster} of {names}, {extent}.")

@@ -163,7 +163,7 @@ def _local_session(options: argparse.Namespace) -> Iterator[ChatSession]:
         if control.is_running() or not _runs_single_server(options):
             raise _naming_other_cluster(error, options) from None
         message = _(
-            "This machine runs only a server of the cluster. Run this command on the first machine, or check the "
+            "This machine only runs one of the cluster's servers. Run this command on the first machine, or check the "
             "cluster from here with `coreto status --host HOST`."
         )
         raise UnreachableError(message, error.code, error.rule) from None

@@ -39,7 +39,10 @@ def run_erase(options: argparse.Namespace) -> int:
     selectors = [options.words, options.erased_entry, options.erased_user]
     if sum(selector is not None for selector in selectors) != 1:
         raise CommandError(
-            _("Say what to erase, in one way: some words of the text in quotes, --entry NUMBER, or --user NAME.")
+            _(
+                "Say what to erase with exactly one of: some words of the text in quotes, --entry NUMBER, or --user "
+                "NAME."
+            )
         )
     data = cluster_folder(options.data)
     if options.data is None:
@@ -53,7 +56,7 @@ def run_erase(options: argparse.Namespace) -> int:
         selects = _selection(options, best_server)
         count, preview_lines = _preview(best_server, selects)
         if offline.cluster.has_finished_erasing:
-            say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
+            say(_("Completed an interrupted `coreto erase`: the old files in {folder} were deleted.", folder=data))
             # The user has repeated the interrupted command, and nothing is left to erase.
             if not count:
                 names = [voter.name for voter in best_server.config.voters]
@@ -150,8 +153,8 @@ def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, delet
     if offline.is_single and len(best_server.config.voters) > 1:
         sentences.append(
             _(
-                "The log of {name} ends at entry {last}: messages that only the other servers have stored are LOST. "
-                "Erase on the server that was the coordinator last.",
+                "{name}'s log ends at entry {last}: messages that only the other servers have stored are LOST. Run "
+                "the erase on the server that was most recently coordinator.",
                 name=best_server.bootstrap_record.name,
                 last=best_server.last.index,
             )
@@ -160,7 +163,7 @@ def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, delet
         paths = ", ".join(map(str, deleted_paths))
         sentences.append(_("These may contain the texts too, and will be deleted: {paths}.", paths=paths))
     if any(map(has_other_files, deleted_paths)):
-        sentences.append(_("Your own files in these folders stay."))
+        sentences.append(_("Your own files in these folders are kept."))
     return " ".join(sentences)
 
 

@@ -146,7 +146,7 @@ def _unused_folder(folder: Path, name: Path) -> ClassFile:
 
 def _read_archive(path: Path, name: Path, nesting: int) -> list[ClassFile]:
     if nesting > NESTING_MAX:
-        raise ArchiveError(_("{file} lies in too many other archives. Unpack it yourself.", file=path.name))
+        raise ArchiveError(_("{file} is nested in too many archives. Unpack it yourself.", file=path.name))
     with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
         folder = Path(scratch, "files")
         unpack(path, folder)

@@ -40,7 +40,7 @@ def reader_of(own_files: Collection[ClassFile], class_names: Collection[Path] = 
         if path in helpers or path not in class_names:
             return helpers.get(path)
         problem = _(
-            "{file} is not part of this hand-in. Put each student's files in a folder or zip of their own.",
+            "{file} is not part of this submission. Put each student's files in a folder or zip of their own.",
             file=path.name,
         )
         return Helper(path, "", problem)

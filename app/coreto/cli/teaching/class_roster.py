@@ -178,7 +178,7 @@ def _entries(
         return
     name = str(files[0].name if len(files) == 1 else path)
     if candidates:
-        yield Entry(hand_in, name, None, _("The only solutions here are those of Coreto's manual."), OUR_SOLUTION)
+        yield Entry(hand_in, name, None, _("The only solutions here are the ones from Coreto's manual."), OUR_SOLUTION)
     else:
         yield Entry(hand_in, name, None, _what_was_found(files), NO_NODE)
 

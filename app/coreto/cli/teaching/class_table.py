@@ -71,7 +71,7 @@ def run_class(
     due = own.exercise if own else EXERCISES.get(name_in(options.due_exercise or ""))
     assignment = _assignment(options, due, own)._replace(wants_explanations=result_files is not None)
     if options.page is not None:
-        raise CommandError(_("--page draws the failure of one file. Name that file alone."), USAGE)
+        raise CommandError(_("--page draws one file's failure. Give only that file."), USAGE)
     csv_path = None if options.class_csv is None else Path(with_home(options.class_csv))
     if csv_path is not None and (csv_path.is_dir() or csv_path.suffix == ".py" or not csv_path.parent.is_dir()):
         raise CommandError(_("--csv needs the name of a file in an existing folder, such as class.csv."), USAGE)
@@ -119,7 +119,7 @@ def _read_roster(
     is_one_student = options.levels_gradescope is not None
     entries = roster(files_by_root, our_files, due, library, is_one_student=is_one_student)
     if all(entry.rule == NO_NODE for entry in entries):
-        sentence = _("No Python file with a subclass of Node is in {folder}.", folder=", ".join(options.files))
+        sentence = _("{folder} has no Python file with a subclass of Node.", folder=", ".join(options.files))
         other_language = other_language_sentence(file.name for file in files)
         raise CommandError(f"{sentence} {other_language}" if other_language else sentence, USAGE)
     rules = ProjectRules(due, library)
@@ -169,7 +169,9 @@ def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
     has_pass = any(verdict.failure is None for verdict in verdicts)
     if assignment.exercise_file and most_fail_alike and not has_pass:
         file = assignment.exercise_file.path
-        lines.append(_("Nobody passes, and most fail in the same way. Check {file} with a right solution.", file=file))
+        lines.append(
+            _("Nobody passed, and most failed in the same way. Check {file} with a correct solution.", file=file)
+        )
     return lines
 
 

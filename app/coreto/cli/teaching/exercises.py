@@ -86,9 +86,9 @@ def _write_new_file(path: Path, content: bytes) -> bool:
 
 def _introduce_starter(path: Path, *, own: OwnExercise | None, is_written: bool) -> None:
     if is_written:
-        _print(_("{file} is yours to change. Your task is at its top.", file=path))
+        _print(_("{file} is ready for you to edit. Your task is at the top of the file.", file=path))
     else:
-        _print(_("{file} exists already, and was left as it is. For a new starter, rename it first.", file=path))
+        _print(_("{file} already exists and was left unchanged. For a new starter, rename it first.", file=path))
     _print(_("To test it: {command}", command=simulate_command(path, own)))
     _print(_("What a node can do: {command}", command="coreto guide exercises"))
 
@@ -208,7 +208,7 @@ class _Session:
             )
             if any(level.has_short_runs for level in levels):
                 tried += " " + _("Additional short runs tried other message orders.")
-        _print("", *_wrap(tried + " " + _("This is no proof: another order of events may still break your code.")))
+        _print("", *_wrap(tried + " " + _("This is not a proof: another order of events may still break your code.")))
         if self._exercise.blind_spot:
             _print(*_wrap(_(self._exercise.blind_spot)))
         for warning in self._warnings:
@@ -217,7 +217,7 @@ class _Session:
             _print(_("To test all levels and seeds: {command}", command=self._command()))
             return
         more_seeds = f"0-{self._seeds.stop * 10 - 1}"
-        _print(_("The exercise {name} is solved.", name=self._exercise.name))
+        _print(_("You solved the {name} exercise.", name=self._exercise.name))
         _print(_("To search longer: {command}", command=self._command("--seeds", more_seeds)))
         if self._exercise.is_ours:
             _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))

@@ -109,7 +109,7 @@ def _first_screen(path: list[Step]) -> Iterator[str]:
     yield _("Then take the lessons, in this order:")
     yield from (f"  {step.name:{longest}}  {step.title}" for step in lessons)
     yield ""
-    yield _("Take a lesson on the page, under Learn, alone or with a class; here you read its plan.")
+    yield _("Take lessons in the web interface, under Learn, alone or with a class; this shows their plans.")
     yield _("For the puzzles, scenarios and exercises of each lesson, run `coreto learn all`.")
 
 
@@ -124,9 +124,9 @@ def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
             title = _("{title} (solved)", title=title)
         yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
     yield ""
-    yield _("Take a lesson on the page, under Learn, alone or with a class; here you read its plan.")
+    yield _("Take lessons in the web interface, under Learn, alone or with a class; this shows their plans.")
     yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
-    yield _("In a puzzle, one rule is off and you play the network: on the page, under Learn.")
+    yield _("In a puzzle, one rule is off and you control the network: see Learn in the browser.")
     yield _("In an exercise you write the algorithm, and Coreto looks for its bugs: `coreto learn lamport`.")
     yield _("To begin, run `coreto learn tour`.")
 
@@ -154,7 +154,7 @@ def _read_file(options: argparse.Namespace) -> int:
         show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes, "warnings": plan.warnings})
     else:
         show_lines(_understood(plan))
-        fine = _("The lesson has no mistakes. To give it, add the file on the page, under Learn.")
+        fine = _("The lesson has no errors. To teach it, add the file in the web interface, under Learn.")
         show_lines(["", *(warnings_of(plan) or [fine])])
     return DONE
 
@@ -169,7 +169,9 @@ def _check_against_cluster(plan: Plan, folder: Path) -> None:
         remark = ""
     except ClientError:
         programs = list(USUAL_PROGRAMS)
-        remark = _("No cluster runs in {folder}, so the lesson was checked against the usual one.", folder=folder)
+        remark = _(
+            "No cluster is running in {folder}, so the lesson was checked against the default cluster.", folder=folder
+        )
     if found := obstacles(plan, programs, VOTERS_MIN):
         raise CommandError(f"{plan.lesson.name}, {found[0].rstrip('.')}. {remark}".strip(), USAGE)
 

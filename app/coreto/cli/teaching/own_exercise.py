@@ -146,7 +146,7 @@ def open_exercise(file: ExerciseFile) -> OwnExercise:
     try:
         with WorkerPool(Path("<idle node>"), source, exercise_file=file, helpers=file.library) as pool:
             if pool.passes_first_seeds():
-                say(_("Warning: a node that does nothing passes {file}. Demand more in check_end.", file=file.path))
+                say(_("Warning: a node that does nothing passes {file}. Make check_end stricter.", file=file.path))
             return OwnExercise(file, pool.exercise)
     except FailureError as error:
         failure = error.failure

@@ -99,7 +99,7 @@ def _describe_puzzle(puzzle: Puzzle, language: str) -> None:
         puzzle.title.in_language(language),
         _("Rule off: {rule}", rule=puzzle.rule.in_language(language)),
         _("Goal: {goal}", goal=puzzle.goal.in_language(language)),
-        _("A puzzle is played on the page: run `coreto`, type /page, and open Learn."),
+        _("Puzzles are played in the web interface: run `coreto`, type /page, and open Learn."),
     )
     write_lines(sys.stdout, _paragraph_lines(paragraphs))
 
@@ -235,7 +235,7 @@ class _Player:
 
     def _without(self, arguments: list[str]) -> None:
         if self._lesson.removal not in RULES:
-            raise PlayError(Line(N_("This script names no known rule to switch off in a line `# mutation:`.")))
+            raise PlayError(Line(N_("This script has no `# mutation:` line naming a known rule to switch off.")))
         self._game = Game(self._lesson, lacks_rule=True)
         self._write([_("Rule switched off: {rule}", rule=self._lesson.rule.in_language(self._language))])
         while not self._game.is_over:

@@ -221,7 +221,7 @@ def _lines(summary: dict[str, Any], seconds: float) -> list[str]:
         _("coordinators"): summary["coordinators"],
         _("commits"): summary["commits"],
         _("reads answered"): summary["reads"],
-        _("requests sent again"): summary["resent"],
+        _("requests resent"): summary["resent"],
         _("messages delivered to subscribers"): summary["shown"],
         _("virtual seconds"): f"{summary['virtual_seconds']:.0f}",
         _("virtual time / real time"): f"{summary['virtual_seconds'] / max(seconds, 1e-9):.0f}",

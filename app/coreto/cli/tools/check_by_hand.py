@@ -68,7 +68,7 @@ class PersonOperator:
         text, user = " ".join(action.details["text"].split()), action.details["user"]
         say(_("{user} wrote: {text}", user=user, text=text))
         count = _ask(
-            _("How many times does the message appear in your client, with the name of its sender? 0, 1 or 2:"),
+            _("How many times does the message appear in your client, with the sender's name? 0, 1 or 2:"),
             ("0", "1", "2"),
         )
         for _time in range(int(count)):

@@ -76,9 +76,9 @@ def run_system(options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(results_folder)})])
     else:
-        file_lines = [_("The page: {file}", file=results_folder / PAGE)]
+        file_lines = [_("Report: {file}", file=results_folder / PAGE)]
         if not report.error_text:
-            file_lines.append(_("The replay: coreto open {file}", file=results_folder / REPLAY))
+            file_lines.append(_("Replay: coreto open {file}", file=results_folder / REPLAY))
         show_lines([*report_lines(report, is_narrow=sys.stdout.isatty()), *group.notes, *file_lines])
     return class_status([group])
 
@@ -99,12 +99,12 @@ def run_folder(options: argparse.Namespace) -> int:
         _refuse_unwritable(options)
         gradebook = Gradebook(read_class(folder) if is_saved else _check_class(folder, outputs, options), outputs)
         if is_saved:
-            _progress_printer(options)(_("These are saved results. To check again, give the hand-ins."))
+            _progress_printer(options)(_("These are saved results. To check again, pass the submissions."))
         gradebook.write(say)
     except _INPUT_ERRORS as error:
         return fail(str(error), USAGE, as_json=options.json)
     if not options.json:
-        index_line = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
+        index_line = _("Results table, with a page for each group: {file}", file=outputs.folder / INDEX)
         lines = [*tables.folder_lines(gradebook.groups, outputs.weights), *gradebook.unused(), index_line]
         if not options.decide:
             lines += _open_questions(gradebook)
@@ -127,7 +127,7 @@ def _check_class(folder: Path, outputs: Outputs, options: argparse.Namespace) ->
         return check.run(folder, options.jobs)
     except KeyboardInterrupt:
         Gradebook(list(check.finished.values()), outputs).write_pages()
-        say(_("Interrupted. The same command goes on with the groups that are not finished."))
+        say(_("Interrupted. Run the same command to continue with the remaining groups."))
         raise
 
 
@@ -148,7 +148,7 @@ def _serve_grading_page(gradebook: Gradebook, options: argparse.Namespace) -> No
 
     def on_ready(address: str) -> None:
         say(_("Decide in your browser: {address}", address=address))
-        say(_("Each decision is saved at once in {file}. Press Ctrl-C to stop.", file=gradebook.path))
+        say(_("Each decision is saved immediately to {file}. Press Ctrl-C to stop.", file=gradebook.path))
         if not options.no_browser:
             open_browser(address)
 
@@ -194,7 +194,7 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
     # Report each correction that matches nothing as an error in its file.
     if (settings_file := file_in(path, CORRECTIONS_FILE)).is_file():
         file = read_toml_file(settings_file)
-        problem = _("the reading has no such row, or the row cannot have this meaning")
+        problem = _('"What Coreto understood" has no such row, or the row cannot have this meaning')
         file.refuse((("tap", *key.split("/", 1)), problem) for key in report.unmatched if key in corrections.by_row())
     return GroupResults(record.name or path.name, system=report), results_folder
 

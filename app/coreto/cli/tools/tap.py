@@ -85,7 +85,7 @@ def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Head
     for problem in summary.problems:
         say(problem)
     if not summary.hosts:
-        raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
+        raise CommandError(_("No ZeroMQ messages were found. Packets read: {count}.", count=summary.packets))
     try:
         events = recent_events.take()
         shown_count = recent_events.messages

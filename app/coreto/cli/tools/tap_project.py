@@ -124,7 +124,7 @@ def _start(project_run: ProjectRun, options: argparse.Namespace) -> int:
 
     A container that does not start is what the user came to see, so the others run on.
     """
-    say(_("Starting the containers: {count}", count=len(project_run.containers)))
+    say(_("Starting containers: {count}", count=len(project_run.containers)))
     status = DONE
     try:
         project_run.start()
@@ -145,7 +145,7 @@ def _publish_ports(project_run: ProjectRun) -> None:
                 address = project_run.forward(container.name, container_port, host_port)
                 say(
                     _(
-                        "{address} leads to port {port} of {name}.",
+                        "{address} forwards to port {port} of {name}.",
                         address=address,
                         port=container_port,
                         name=container.name,
@@ -203,7 +203,7 @@ def _save(spool: Spool, title: str, path: Path) -> list[str]:
     try:
         if path.suffix.lower() in PAGE_ENDINGS:
             write_new(path, write_page(spool.latest(), title), notices.append)
-            return [*notices, _("The run is in {file}, which opens in any browser.", file=path)]
+            return [*notices, _("The run was saved to {file}, which opens in any browser.", file=path)]
         header_line = msgspec.json.encode(header("tap")) + b"\n"
         with open_new(path, header_line, notices.append, private=True) as file:
             file.write(header_line)
@@ -212,4 +212,4 @@ def _save(spool: Spool, title: str, path: Path) -> list[str]:
         reason = getattr(error, "strerror", None) or error
         error_text = _("The file {file} cannot be written ({error}): choose another name.", file=path, error=reason)
         raise CommandError(error_text) from None
-    return [*notices, _("The run is in {file}: `coreto open {file}` shows it again.", file=path)]
+    return [*notices, _("The run was saved to {file}: replay it with `coreto open {file}`.", file=path)]

@@ -46,7 +46,7 @@ def _lines(summary: Summary) -> Iterator[str]:
         busiest_hosts = _busiest(summary.hosts)
         yield from render(_host_table(busiest_hosts), columns(sys.stdout))
         if len(busiest_hosts) < len(summary.hosts):
-            yield _("Further hosts, which --json lists: {count}.", count=len(summary.hosts) - len(busiest_hosts))
+            yield _("More hosts (listed by --json): {count}.", count=len(summary.hosts) - len(busiest_hosts))
     if summary.messages:
         yield ""
         yield from _inference_lines(summary)
@@ -59,7 +59,7 @@ def _lines(summary: Summary) -> Iterator[str]:
         yield from _coverage_lines(summary)
     if summary.messages:
         yield ""
-        yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
+        yield _("{sign} means inferred from the traffic. Correct it in the [tap] table of check.toml.", sign=INFERRED)
 
 
 def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
@@ -105,7 +105,7 @@ def _inference_lines(summary: Summary) -> Iterator[str]:
         yield _("Coordinator: unknown (no announcement was seen)")
     else:
         yield _(
-            "Coordinator: {name} (by the latest announcement)", name=_marked_if_inferred(summary.coordinator, False)
+            "Coordinator: {name} (per the latest announcement)", name=_marked_if_inferred(summary.coordinator, False)
         )
 
 
@@ -140,7 +140,7 @@ def _finding_lines(summary: Summary) -> Iterator[str]:
             if finding is same_kind[-1]:
                 names = dict.fromkeys(other.names[0] for other in same_kind[FINDINGS_PER_KIND_MAX:])
                 text = _(
-                    "… and {count} more of this kind, which --json lists: {names}",
+                    "… and {count} more of this kind (listed by --json): {names}",
                     count=len(same_kind) - FINDINGS_PER_KIND_MAX,
                     names=", ".join(list(names)[:HOSTS_PER_ROLE_MAX]),
                 )
@@ -155,7 +155,7 @@ def _finding_lines(summary: Summary) -> Iterator[str]:
 def _coverage_lines(summary: Summary) -> Iterator[str]:
     yield from describe_examined(summary)
     if summary.unexamined or summary.problems:
-        yield _("Not examined, or not certain:")
+        yield _("Not examined, or uncertain:")
     yield from (f"  {sentence}" for sentence in (*summary.unexamined, *summary.problems))
 
 

@@ -47,7 +47,7 @@ RESULT_TIMEOUT_MS = 45_000
 CONFIRMATION_SECONDS = 15.0
 """How much longer to wait for roles that the reply lists as unconfirmed."""
 
-PAGE_CLOSED = N_("The page has crashed too often, so it stays closed until you restart Coreto.")
+PAGE_CLOSED = N_("The web interface has crashed too often, so it stays off until you restart Coreto.")
 
 _REFUSAL_MESSAGES = {
     "unknown_request": N_(
@@ -61,31 +61,32 @@ _REFUSAL_MESSAGES = {
     "not_running": N_("{name} is down: type /restart {name} to start it."),
     "not_started": N_("{name} did not start: {reason}"),
     "not_wiped": N_(
-        "{name} is down, because its data could not be replaced ({reason}): remove the cause, and type "
-        "/restart {name} --blank-disk again."
+        "{name} is down, because its data could not be replaced ({reason}): fix the cause, and type /restart {name} "
+        "--blank-disk again."
     ),
-    "failed": N_("The command has failed. {reason}"),
+    "failed": N_("The command failed. {reason}"),
     "no_link": N_(
         "{source} and {target} do not send messages to each other, so there is nothing to break between them."
     ),
     "no_page": N_(
-        "This cluster has no page. To get one, restart it with `coreto up` and leave out --no-page and "
+        "This cluster has no web interface. To get one, restart it with `coreto up` and leave out --no-page and "
         "--transport inproc."
     ),
     "page_closed": PAGE_CLOSED,
     "no_network": N_("This machine is not connected to a network, so no phone can reach it."),
-    "page_not_shared": N_("The page cannot be opened at {host} ({reason})."),
+    "page_not_shared": N_("The web interface cannot be started at {host} ({reason})."),
     "not_own_address": N_("This machine does not have the address {host}: choose from {hosts}."),
-    "cannot_open": N_("A cluster that was started with {flag} cannot be opened to other machines: start it without."),
+    "cannot_open": N_(
+        "A cluster started with {flag} cannot be opened to other machines: restart it without that option."
+    ),
     "joined_without_key": N_(
         "Once the cluster is open, servers need its join code: first /remove and stop {names}, which joined without it."
     ),
-    "not_opened": N_("The cluster goes on as before, because the change has failed. {reason}"),
+    "not_opened": N_("The change failed, so the cluster is running as before. {reason}"),
     "faults_many": N_("At most {limit} faults can be active at the same time. To end all of them, type /heal."),
 }
 _NO_CLIENT_LINK = N_(
-    "Coreto can disturb the messages of the clients only at the broker: write `broker` in place of {name}, or type "
-    "/pause {name}."
+    "Coreto can only disrupt client messages at the broker: use `broker` instead of {name}, or type /pause {name}."
 )
 
 
@@ -139,7 +140,7 @@ class JournalClient(ABC):
         if code not in _REFUSAL_MESSAGES or not isinstance(fields, dict):
             raise ProtocolError(
                 _(
-                    "The running cluster gave an unknown answer ({code}): it may use a different version of Coreto.",
+                    "The running cluster sent an unknown reply ({code}): it may use a different version of Coreto.",
                     code=code,
                 )
             )
@@ -170,7 +171,8 @@ class JournalClient(ABC):
                 return
             if not lagging_names or time.monotonic() >= deadline:
                 message = _(
-                    "Not confirmed: no answer from {names}. The command may still take effect: type /faults to check.",
+                    "Not confirmed: no response from {names}. The command may still take effect: type /faults to "
+                    "check.",
                     names=", ".join(sorted(names)),
                 )
                 raise TimedOutError(message, "unconfirmed")
@@ -198,8 +200,8 @@ class RemoteJournalClient(JournalClient):
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
             raise UnreachableError(
                 _(
-                    "The journal at {address} does not answer: `coreto up` must be running on that machine, and this "
-                    "port must be open.",
+                    "The journal at {address} is not responding: `coreto up` must be running on that machine, and "
+                    "this port must be open.",
                     address=self._address,
                 )
             ) from None
@@ -250,7 +252,7 @@ class ControlClient(JournalClient):
     def refuse_resting(self, name: str) -> None:
         """Raise `RefusedError` if the server to be removed from the voters is resting, and so has no vote."""
         if name in self.info().get("resting", ()):
-            message = _("{name} has no vote, and has stopped. To bring it back, type /promote {name}.", name=name)
+            message = _("{name} is not a voter and has stopped. To bring it back, type /promote {name}.", name=name)
             raise RefusedError(message, "refused")
 
     def other_addresses(self, access: NetworkAccess) -> list[str]:
@@ -285,7 +287,7 @@ class ControlClient(JournalClient):
             return exchange(address, {"token": token}, request, wait_ms)
         except TimedOutError:
             message = _(
-                "The cluster with the data folder {folder} does not answer: try again.",
+                "The cluster with the data folder {folder} is not responding: try again.",
                 folder=self._control_file.parent,
             )
             raise TimedOutError(message) from None
@@ -308,7 +310,7 @@ class ControlClient(JournalClient):
         if self.is_running():
             return UnreachableError(
                 _(
-                    "The cluster with the data folder {folder} is running, but does not answer: it may be starting "
+                    "The cluster with the data folder {folder} is running, but is not responding: it may be starting "
                     "or paused, or have too many files open. Try again in a moment.",
                     folder=self._control_file.parent,
                 ),

@@ -163,7 +163,7 @@ def free_base_port(host: str) -> int:
         if all(is_free(host, base + offset) for offset in OFFSETS):
             return base
     raise OSError(
-        _("No free range of ports was found on {host}: stop some of the programs that are listening there.", host=host)
+        _("No free port range was found on {host}: stop some of the programs that are listening there.", host=host)
     )
 
 

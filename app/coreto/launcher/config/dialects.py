@@ -109,7 +109,7 @@ def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
                 problem = _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
             else:
                 choices = ", ".join(sorted(coreto_words))
-                problem = _("Coreto has no '{word}' here. It has: {known}", word=coreto_word, known=choices)
+                problem = _("Coreto does not use '{word}' here. Valid names: {known}", word=coreto_word, known=choices)
             yield (section, table_name, left), problem
 
 

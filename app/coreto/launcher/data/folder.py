@@ -237,7 +237,7 @@ class DataFolder:
         """Raise `RetiredError` if a server belongs to a cluster that `coreto erase` replaced, for example because
         someone restored an old copy. Its files may still contain the erased text."""
         if identity.cluster.encode() in self._retired_cluster_ids().split():
-            problem = _("The files of {name} are from before `coreto erase`", name=identity.name)
+            problem = _("{name}'s files are from before `coreto erase`", name=identity.name)
             raise RetiredError(problem, Sentence("server_left_out"))
 
     def _retired_cluster_ids(self) -> bytes:

@@ -44,9 +44,7 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        message = _(
-            "{file} cannot be read ({error}): remove the cause, and try again.", file=file, error=error.strerror
-        )
+        message = _("{file} cannot be read ({error}): fix the cause and try again.", file=file, error=error.strerror)
         raise ExplainedError(message) from None
     except (UnreadableError, msgspec.DecodeError):
         state = None

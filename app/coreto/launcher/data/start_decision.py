@@ -241,8 +241,8 @@ def decide_server(
     if cluster_size and (len(founders) != cluster_size or server.bootstrap_record.replica not in founders):
         return RefuseStart(
             _(
-                "The folder {folder} has the data of another cluster, but --genesis starts a new one: leave out "
-                "--genesis to go on with that cluster, or choose a new folder with --data.",
+                "The folder {folder} has another cluster's data, but --genesis starts a new one: leave out --genesis "
+                "to continue with that cluster, or choose a new folder with --data.",
                 folder=contents.path,
             )
         )
@@ -329,8 +329,8 @@ def lab_without_servers(folder: Path) -> str:
     """Explain how a lab's first machine can recover after losing its servers' data."""
     return _(
         "The folder {folder} belongs to a lab, and has no usable server. To copy the lab's messages from its other "
-        'machines and be its first machine, run `coreto up --take-over HOST --data "{folder}"`, where HOST is a '
-        "machine whose server runs. For a new, empty cluster, choose another folder with --data.",
+        'machines and become its first machine, run `coreto up --take-over HOST --data "{folder}"`, where HOST is a '
+        "machine with a running server. For a new, empty cluster, choose another folder with --data.",
         folder=folder,
     )
 
@@ -347,9 +347,8 @@ def _too_few_voters_message(contents: FolderContents) -> str:
     replicas_with_data = contents.replicas_with_data
     lost_names = sorted({voter.name for voter in contents.config.voters if voter.replica not in replicas_with_data})
     return _(
-        "The data of {names} is missing in {folder}, and the other servers are too few to continue without it. If "
-        "these folders were moved, move them back; if they are lost, run `coreto recover --new-cluster --data "
-        '"{folder}"`.',
+        "The data for {names} is missing in {folder}, and too few servers are left to continue without it. If these "
+        'folders were moved, move them back; if they are lost, run `coreto recover --new-cluster --data "{folder}"`.',
         names=", ".join(lost_names),
         folder=contents.path,
     )

@@ -153,7 +153,7 @@ class LogStream:
         if tuple(requested_urls) == OWN and is_elsewhere and bookmarks:
             raise NatsError(
                 _(
-                    "The log of this cluster is in NATS at {address}: leave out --log. To move it here, run `coreto "
+                    "This cluster's log is in NATS at {address}: leave out --log. To move it here, run `coreto "
                     "move-log --to disk --data FOLDER`, and then `coreto move-log --to jetstream --data FOLDER`.",
                     address=without_logins(recorded_location),
                 )
@@ -220,7 +220,7 @@ class LogStream:
             if error.reason.code != "stream_missing" or not is_moved:
                 raise
             message = _(
-                "NATS at {address} does not have the log of this cluster: leave out --log.",
+                "NATS at {address} does not have this cluster's log: leave out --log.",
                 address=without_logins(self.urls),
             )
             raise NatsError(message) from None
@@ -250,7 +250,7 @@ class LogStream:
         if busy_ports := [port for port in needed_ports if not is_free(LOOPBACK, port)]:
             raise NatsError(
                 _(
-                    "The NATS servers cannot start, because another program uses their ports ({ports}): stop that "
+                    "The NATS servers cannot start, because another program is using their ports ({ports}): stop that "
                     "program, or choose other ports with --base-port.",
                     ports=", ".join(map(str, busy_ports)),
                 )

@@ -58,7 +58,10 @@ def take_over(
     )
     if not live_servers:
         raise UnreachableError(
-            _("No server answers at {host}: give --take-over the address of a machine whose server runs.", host=host)
+            _(
+                "No server is responding at {host}: give --take-over the address of a machine with a running server.",
+                host=host,
+            )
         )
     discovery = _ask_members(context, live_servers, key)
     contents = read_contents(folder)
@@ -126,9 +129,9 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
     if coordinator is None:
         raise ExplainedError(
             _(
-                "The servers that answer ({names}) have no coordinator. Start a majority of the voters, and try "
-                "again. If they run at new addresses, restart them with --host {host}. If they are lost, stop "
-                "the others, and run `coreto recover --new-cluster --data FOLDER` on one of their machines.",
+                "The servers that responded ({names}) have no coordinator. Start a majority of the voters, and try "
+                "again. If they have new addresses, restart them with --host {host}. If they are lost, stop the "
+                "others, and run `coreto recover --new-cluster --data FOLDER` on one of their machines.",
                 host=host_of(live_servers[0].address),
                 names=", ".join(server.name for server in live_servers),
             )
@@ -138,7 +141,7 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
         discovery.on_members(ask_direct(context, coordinator.address, "members", key=key).data)
     except ClientError:
         raise ExplainedError(
-            _("{name} does not accept the code in --join: use the join code of this lab.", name=coordinator.name)
+            _("{name} does not accept the code in --join: use this lab's join code.", name=coordinator.name)
         ) from None
     if discovery.initial_config is None:
         raise ExplainedError(str(Sentence("other_version")))

@@ -29,21 +29,21 @@ def notice(event: Event) -> str:
     match event:
         case LogDamaged(name=name, first=first, last=last):
             return _(
-                "The log of {name} is damaged (entries {first} to {last}): this server does not vote "
-                "until it has copied these entries from the others.",
+                "{name}'s log is damaged (entries {first} to {last}): this server will not vote until it has copied "
+                "these entries from the others.",
                 name=name,
                 first=first,
                 last=last,
             )
         case LogRepaired(name=name):
-            return _("The log of {name} is complete again.", name=name)
+            return _("{name}'s log is complete again.", name=name)
         case SnapshotChanged() | TablesDiscarded():
             return _tables_notice(event)
         case ClusterRefused():
             return _refused_server_notice(event)
         case VoterMissing(voter=voter, answering=answering, voters=voters):
             return _(
-                "{name} has not answered the coordinator for a minute: {count} of {total} voters are left. Check "
+                "{name} has not responded to the coordinator for a minute: {count} of {total} voters are left. Check "
                 "its network, or start it again. If its machine is gone for good, type /remove {name}.",
                 name=voter,
                 count=answering,
@@ -51,9 +51,8 @@ def notice(event: Event) -> str:
             )
         case FilesScarce(name=name, most=file_limit):
             return _(
-                "{name} refuses new connections: this system lets the program open only {limit} files. "
-                "Existing connections stay open; to allow more connections, run `ulimit -n 4096` before "
-                "you start Coreto.",
+                "{name} is refusing new connections: this system lets the program open only {limit} files. Existing "
+                "connections stay open; to allow more connections, run `ulimit -n 4096` before you start Coreto.",
                 name=name,
                 limit=file_limit,
             )
@@ -67,7 +66,7 @@ def notice(event: Event) -> str:
             return _(_DISK_NOTICES[event.state], folder=event.folder, room=event.free // 1024**2)
         case StreamTrouble(name=name, reason=reason, fields=fields):
             # `reason` is a message key, and `fields` fills its placeholders. It is empty once the problem has cleared.
-            return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
+            return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream is working again.")
         case _:
             return ""
 
@@ -79,12 +78,12 @@ def first_machine_notice(event: Event) -> str:
         return notice(event)
     match event:  # `lane` is the name of the server that has recorded the event
         case ClockJumped(name=""):
-            template = N_("The clock of the machine that runs {name} jumped by {time}.")
+            template = N_("The clock on {name}'s machine jumped by {time}.")
             return _(template, name=event.lane, time=write_span(event.seconds))
         case AddressChanged(host=""):
-            return _("The machine that runs {name} lost its address {former}.", name=event.lane, former=event.former)
+            return _("{name}'s machine lost its address {former}.", name=event.lane, former=event.former)
         case AddressChanged():
-            return _("The machine that runs {name} has the address {host} now.", name=event.lane, host=event.host)
+            return _("{name}'s machine now has the address {host}.", name=event.lane, host=event.host)
         case DiskRoom():
             return f"{event.lane}: {notice(event)}"
         case _:
@@ -92,10 +91,10 @@ def first_machine_notice(event: Event) -> str:
 
 
 _SNAPSHOT_NOTICES = {
-    "begun": N_("{name} is far behind, and gets a snapshot from {source}."),
+    "begun": N_("{name} is far behind, and is getting a snapshot from {source}."),
     "progress": N_("{name} has {kilobytes} kB of the snapshot, and the log up to entry {index}."),
     "installed": N_("{name} has installed the snapshot: it has the state after entry {index}."),
-    "abandoned": N_("{name} did not get the whole snapshot, and applies the log instead."),
+    "abandoned": N_("{name} did not get the whole snapshot, and is applying the log instead."),
 }
 
 
@@ -103,7 +102,9 @@ def _tables_notice(event: SnapshotChanged | TablesDiscarded) -> str:
     """Report that a server is rebuilding its derived tables from its log, or receiving a snapshot."""
     if isinstance(event, TablesDiscarded):
         reason = _(DISCARD_REASONS.get(event.reason, DISCARD_REASONS["damaged"]))
-        return _("{name} rebuilds its tables from its log: {why}. No message is lost.", name=event.name, why=reason)
+        return _(
+            "{name} is rebuilding its tables from its log: {why}. No message is lost.", name=event.name, why=reason
+        )
     fields = {"name": event.name, "source": event.source, "index": event.index, "kilobytes": event.bytes // 1000}
     return _(_SNAPSHOT_NOTICES[event.step], **fields) if event.step in _SNAPSHOT_NOTICES else ""
 
@@ -113,16 +114,17 @@ def awaited_voters_notice(names: Sequence[str]) -> str:
     if not names:
         return _("The servers have no coordinator at the moment.")
     return _(
-        "Waiting for {names}: nobody can write until a majority of the voters runs. Start their servers again, each on "
-        "its machine. If an address has changed or machines are lost, see `coreto guide operations`.",
+        "Waiting for {names}: nobody can write until a majority of the voters is running. Restart each server on its "
+        "machine. If an address has changed or machines are lost, see `coreto guide operations`.",
         names=", ".join(names),
     )
 
 
 def replaced_notice(host: str) -> str:
     return _(
-        "{host} has replaced this machine, and has the teacher's window. Here the servers go on, and you can chat like "
-        "a student. To take the lab back, start Coreto again with --take-over {host}. More: `coreto guide operations`.",
+        "{host} has replaced this machine, and has the teacher's prompt. The servers here keep running, and you can "
+        "chat as a student. To take the lab back, start Coreto again with --take-over {host}. More: `coreto guide "
+        "operations`.",
         host=host,
     )
 
@@ -181,12 +183,12 @@ def _address_notice(event: AddressChanged) -> str:
         return _("Other machines can reach this one at {host} again.", **fields)
     if event.followed:
         return _(
-            "The address of this machine changed from {former} to {host}: other machines can now connect to {host}.",
+            "This machine's address changed from {former} to {host}: other machines can now connect to {host}.",
             **fields,
         )
     return _(
-        "The address of this machine changed from {former} to {host}, so nobody can connect to {former} any more: "
-        "start Coreto again. With --listen 0.0.0.0, it accepts connections at every address.",
+        "This machine's address changed from {former} to {host}, so nobody can connect to {former} any more: restart "
+        "Coreto. With --listen 0.0.0.0, it accepts connections at every address.",
         **fields,
     )
 
@@ -197,6 +199,6 @@ def _disagreeing_clocks_notice(event: ClockRound) -> str:
     if not event.agreed or not names:
         return ""
     return _(
-        "The clock of {names} disagrees with the majority: it is left out of the average, and corrected.",
+        "The clock on {names} is an outlier: it is left out of the average and corrected.",
         names=", ".join(names),
     )

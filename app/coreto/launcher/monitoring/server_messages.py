@@ -79,9 +79,9 @@ class ServerMessages:
         if status.get("present") == 0:  # a starting server reports 0 while the reference does not answer
             return [
                 _(
-                    "{name} has been waiting for {time}, and the reference does not answer: check that the reference "
-                    "is running at the address in --host, with the same join code, and that ports 5560 and 6560 are "
-                    "open there.",
+                    "{name} has been waiting for {time}, and the reference is not responding: check that the "
+                    "reference is running at the address in --host, with the same join code, and that ports 5560 and "
+                    "6560 are open there.",
                     **fields,
                 )
             ]
@@ -98,8 +98,8 @@ class ServerMessages:
         if has_faults:
             return [
                 _(
-                    "{name} is cut off by an experiment: it has had no contact with a coordinator for {time}. To "
-                    "connect it again, type /heal in the terminal where `coreto up` is running.",
+                    "{name} is cut off by an injected fault: it has had no contact with a coordinator for {time}. To "
+                    "reconnect it, type /heal in the terminal where `coreto up` is running.",
                     **fields,
                 )
             ]
@@ -108,8 +108,8 @@ class ServerMessages:
             return [
                 _(
                     "{name} has had no coordinator for {time}, because too many voters came back without their data: "
-                    "{names}. Wipe no other server. Check their --data, or stop all and run here "
-                    "`coreto recover --new-cluster --data FOLDER`. More: `coreto guide running`.",
+                    "{names}. Don't wipe any other server. Check their --data, or stop all servers and run `coreto "
+                    "recover --new-cluster --data FOLDER` here. More: `coreto guide running`.",
                     names=", ".join(status["lost_disks"]),
                     **fields,
                 )
@@ -119,8 +119,8 @@ class ServerMessages:
     def _no_contact_notice(self, status: Mapping[str, Any], other_voters: str, fields: Mapping[str, str]) -> str:
         if self._is_wiped(status):
             return _(
-                "{name} came back without its data, and has found no coordinator to copy it from for {time}. Wipe "
-                "no other server. Check that these servers are running: {others}. More: `coreto guide lab`.",
+                "{name} came back without its data, and has found no coordinator to copy it from for {time}. Don't "
+                "wipe any other server. Check that these servers are running: {others}. More: `coreto guide lab`.",
                 others=other_voters,
                 **fields,
             )
@@ -185,8 +185,8 @@ class ServerMessages:
         if self._name in status["voters"]:
             return [
                 _(
-                    "{name} does not vote yet: wipe no other server until it does. If this machine has a new address, "
-                    "type /promote {name} on the first machine.",
+                    "{name} does not vote yet: don't wipe any other server until it does. If this machine has a new "
+                    "address, type /promote {name} on the first machine.",
                     name=self._name,
                 )
             ]
@@ -220,7 +220,12 @@ class ServerMessages:
                 )
             ]
         return [
-            _("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=coordinator, epoch=epoch)
+            _(
+                "{name} is following {coordinator}, in epoch {epoch}.",
+                name=self._name,
+                coordinator=coordinator,
+                epoch=epoch,
+            )
         ]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
@@ -234,7 +239,7 @@ class ServerMessages:
         self._is_behind = True
         return [
             _(
-                "{name} has fallen behind: it lacks {count} entries of the log, and is copying them.",
+                "{name} has fallen behind: it is missing {count} log entries, and is copying them.",
                 name=self._name,
                 count=missing_entries,
             )

@@ -64,8 +64,8 @@ def _refuse_lab(contents: FolderContents) -> None:
     commands = [f"/promote {name}" for name in own_learners] + [f"/remove {name}" for name in remote_voters]
     raise FolderError(
         _(
-            "Nothing was erased: voters on other machines ({names}) may have messages that this one lacks. To lose "
-            "none, start the lab and bring all votes here: {commands}. Then quit, and erase again.",
+            "Nothing was erased: voters on other machines ({names}) may have messages that this one lacks. To avoid "
+            "losing them, start the lab and move all votes here: {commands}. Then quit, and erase again.",
             names=", ".join(remote_voters),
             commands=", ".join(commands),
         )

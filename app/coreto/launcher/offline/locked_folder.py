@@ -196,7 +196,7 @@ def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, 
     if not single and not is_majority(usable_replicas, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
-            'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',
+            'bring the others back, or continue without them with `coreto recover --new-cluster --data "{folder}"`.',
             count=len(usable_replicas & {voter.replica for voter in config.voters}),
             voters=len(config.voters),
             folder=data,

@@ -74,8 +74,8 @@ def move_to_disk(
             _sequence, last_index = store.stream_position()
             notify(
                 _(
-                    "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
-                    "up to entry {last}; later messages are lost, if there were any.",
+                    "The NATS stream is gone, or older than {name}'s files. The log is taken from these files, up to "
+                    "entry {last}; any later messages are lost.",
                     name=best_server.bootstrap_record.name,
                     last=last_index,
                 )
@@ -116,8 +116,8 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
         if error.reason.code in ("stream_missing", "stream_older"):
             return False
         advice = _(
-            "Nothing was moved. To go on without the messages that only NATS has, run `coreto recover --new-cluster "
-            '--data "{folder}"`.',
+            "Nothing was moved. To continue without the messages that only NATS has, run `coreto recover "
+            '--new-cluster --data "{folder}"`.',
             folder=folder,
         )
         raise FolderError(f"{error} {advice}") from None

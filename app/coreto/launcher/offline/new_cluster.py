@@ -49,7 +49,7 @@ def populate(
     except DamagedFileError:
         raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None
     if summary is None:
-        raise FolderError(_("The file {file} does not contain the data of a server: choose another file.", file=source))
+        raise FolderError(_("The file {file} does not contain a server's data: choose another file.", file=source))
     identities = new_identities(count) if count else successors(summary, single=single)
     for number, identity in enumerate(identities[1:], 1):
         target = staging / identity.name / FILE_NAME

@@ -164,7 +164,7 @@ class OutputQueue:
         elif self._error is not None and not self._has_reported_error:
             self._has_reported_error = True
             reason = self._error.strerror
-            self._notify(_("The output cannot be written ({reason}): Coreto goes on without it.", reason=reason))
+            self._notify(_("The output cannot be written ({reason}): Coreto will continue without it.", reason=reason))
 
     def _report_skipped(self) -> None:
         count = self._skipped_lines

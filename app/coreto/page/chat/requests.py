@@ -86,8 +86,8 @@ def _refuse_stray_code(text: str, own_code: str) -> None:
     if has_stray_code(text, (code_in(own_code),)):
         raise RefusedError(
             _(
-                "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
-                "are asked for it."
+                "This looks like a name code, so it was not sent: enter the name first, and the code when you are "
+                "asked for it."
             ),
             "refused",
         )

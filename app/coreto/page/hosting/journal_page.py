@@ -91,8 +91,8 @@ def warn_if_truncated(events: Sequence[Event], warn: Callable[[str], None]) -> N
     if start_time > -math.inf:
         warn(
             _(
-                "The page holds an hour of messages: those from {time} on. `coreto export page --to TIME` shows "
-                "an earlier hour.",
+                "The page holds one hour of messages, starting at {time}. `coreto export page --to TIME` shows an "
+                "earlier hour.",
                 time=with_zone(start_time),
             )
         )

@@ -205,7 +205,9 @@ class LivePage:
             if not self._crashes.admit("page", time.monotonic()):
                 break
             if error:
-                self._report_error(_("The page is restarting after an error. Please report it: {error}", error=error))
+                self._report_error(
+                    _("The web interface is restarting after an error. Please report it: {error}", error=error)
+                )
         self._stay_closed()
 
     def _thread_failed(self, failure: ThreadError) -> None:

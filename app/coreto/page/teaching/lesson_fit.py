@@ -149,7 +149,7 @@ def _unknown_program_error(names: Iterable[str], programs: Sequence[str]) -> str
     if not unknown:
         return ""
     return _(
-        "the cluster has no {name}, only {names}; a role such as {role} fits every cluster",
+        "the cluster has no {name}, only {names}; a role such as {role} works in any cluster",
         name=unknown[0],
         names=", ".join(programs),
         role="{follower}",

@@ -77,7 +77,11 @@ class OwnLessons(NamedTuple):
         return sorted(filter(Path.is_file, files), key=lambda file: _natural_sort_key(file.name))
 
     def _folder_full_text(self) -> str:
-        return _("The page lists {limit} lessons: remove some from {folder}.", limit=FILES_MAX, folder=self.folder)
+        return _(
+            "The web interface lists at most {limit} lessons: remove some from {folder}.",
+            limit=FILES_MAX,
+            folder=self.folder,
+        )
 
 
 def read_own(file: Path, display_name: str = "") -> Plan:
@@ -115,7 +119,7 @@ def _check_line(kind: str, line: str) -> str:
     # A message has no command name. The fault commands are among those that only a teacher has.
     if name in ("", "show") or (allows("teach", name) and not allows("watch", name)):
         return ""
-    return _("a card can write messages and break or mend the cluster, but it cannot use /{name}", name=name)
+    return _("a card can send messages and break or repair the cluster, but it cannot use /{name}", name=name)
 
 
 def _check_script(name: str, chapter: str) -> str:

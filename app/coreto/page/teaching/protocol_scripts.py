@@ -71,7 +71,7 @@ class ProtocolScripts:
                 return line
             self._stop()
         with speaking(request.lang):
-            return msgspec.json.encode({"error": _("This step takes too long: go back, and try a different step.")})
+            return msgspec.json.encode({"error": _("This step is taking too long: go back and try a different step.")})
 
     def close(self) -> None:
         """Stop the child process."""

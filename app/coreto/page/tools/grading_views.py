@@ -27,14 +27,14 @@ from coreto.tools.check.system.report import ReadingRow
 def empty_page() -> str:
     """Return the page without any result; its script fetches them with the key."""
     refused_text = _("Open the address that Coreto printed.")
-    no_answer_text = _("No answer from Coreto, so this was not saved. Run the command with --decide again.")
+    no_answer_text = _("No response from Coreto, so this was not saved. Run the command with --decide again.")
     body = (
         '<header><div data-part="head"></div><p class="notice" role="alert" hidden '
         f'data-refused="{escape(refused_text)}" data-gone="{escape(no_answer_text)}"></p></header>'
         '<main></main><script type="module" src="grading.js"></script>'
     )
     head = '<link rel="stylesheet" href="grading.css"><link rel="icon" href="data:,">'
-    return pages.document(_("The class"), body, head)
+    return pages.document(_("Class rules"), body, head)
 
 
 def class_view(gradebook: Gradebook) -> list[str]:
@@ -74,13 +74,13 @@ def _verdicts(group: GroupResults) -> list[tuple[AnyVerdict, Report | None]]:
 def _head(gradebook: Gradebook) -> str:
     grades = [grade for group in gradebook.groups if (grade := group.grade(gradebook.outputs.weights))]
     progress = _(
-        "Groups without a question: {done} of {count}. Open questions: {open}.",
+        "Groups with no open questions: {done} of {count}. Open questions: {open}.",
         done=sum(not grade.open for grade in grades),
         count=len(gradebook.groups),
         open=sum(len(grade.open) for grade in grades),
     )
     name = escape(gradebook.outputs.files["csv"].name if "csv" in gradebook.outputs.files else TABLE)
-    title = escape(_("The class"))
+    title = escape(_("Class rules"))
     download = _button(_("Download the table (CSV)"), f'class="end" data-download="{name}"')
     return (
         f'<div class="row" data-part="head"><h1><a href="./">{title}</a></h1>'
@@ -104,8 +104,8 @@ def _heading(gradebook: Gradebook, group: GroupResults) -> str:
     grade = group.grade(gradebook.outputs.weights)
     buttons = ""
     if grade and len(grade.open) > 1:
-        give_all_label = _("Give the points of all {count}", count=len(grade.open))
-        withhold_all_label = _("Withhold the points of all {count}", count=len(grade.open))
+        give_all_label = _("Award points for all {count}", count=len(grade.open))
+        withhold_all_label = _("Withhold points for all {count}", count=len(grade.open))
         buttons = _button(give_all_label, 'class="ok end" value="ok"') + _button(
             withhold_all_label, 'class="wrong" value="wrong"'
         )
@@ -124,19 +124,19 @@ def _card(gradebook: Gradebook, group: GroupResults, verdict: AnyVerdict, report
         f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">'
         f"{escape(button_label)}</button>"
         for result, button_label in (
-            ("ok", _("Give the points (+{points})", points=points)),
-            ("wrong", _("Withhold the points")),
+            ("ok", _("Award points (+{points})", points=points)),
+            ("wrong", _("Withhold points")),
         )
     )
-    buttons += _button(_("Take back"), 'value="open"') if verdict.checked else ""
-    label = escape(_("A remark for the group (optional)"))
+    buttons += _button(_("Undo"), 'value="open"') if verdict.checked else ""
+    label = escape(_("Comment for the group (optional)"))
     field = (
         f'<input maxlength="{REMARK_MAX}" aria-label="{label}" placeholder="{label}" value="{escape(verdict.remark)}">'
     )
     form = f'<div class="row" {_decision_attributes(group, [verdict.rule])}>{field}{buttons}</div>'
     form += "".join(tag("p", warning, "notice") for warning in group.warnings(verdict.rule))
     if group.system and (rows := [row for row in group.system.reading if row.key in verdict.rows]):
-        form += tag("p", _("Or say what these messages are, and the check judges again:"))
+        form += tag("p", _("Or identify these messages, and the checker will re-evaluate them:"))
         form += pages.reading_table(rows, lambda row: _choices(group, row))
     attributes = f' data-part="{escape(group.name)}/{verdict.rule}" data-rule="{verdict.rule}"'
     return pages.card(verdict, report, attributes=attributes, form=form, embed=_image)
@@ -165,7 +165,7 @@ def _choices(group: GroupResults, row: ReadingRow) -> str:
         )
         for choice in row.choices
     ]
-    return "".join(buttons) + (_button(_("Take back"), row_attributes) if is_set else "")
+    return "".join(buttons) + (_button(_("Undo"), row_attributes) if is_set else "")
 
 
 def describe_changes(before: Sequence[GroupResults], after: Sequence[GroupResults]) -> str:
@@ -176,7 +176,7 @@ def describe_changes(before: Sequence[GroupResults], after: Sequence[GroupResult
         for rule, result in new.results().items()
         if result != old.results().get(rule)
     ]
-    return _("Judged again: {changes}", changes=", ".join(changed)) if changed else _("No verdict has changed.")
+    return _("Re-evaluated: {changes}", changes=", ".join(changed)) if changed else _("No verdict has changed.")
 
 
 def _button(text: str, attributes: str) -> str:

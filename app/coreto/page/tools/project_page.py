@@ -94,7 +94,7 @@ class _FaultKeys:
         with speaking(lang):
             try:
                 if access_level != "teach":
-                    raise ExplainedError(_("You can only watch on this page."))
+                    raise ExplainedError(_("This page is view-only."))
                 return data_of(self._project.execute(line, only_faults=True))
             except ExplainedError as error:
                 return error_data(error, REFUSED)

@@ -147,6 +147,6 @@ class Invitation(ServerPart):
         if self._share is None or not self._keys.is_code(call.names["code"]):
             self._guesses.append((now, call.remote))
             return Content(
-                _("This address is wrong or old: compare it with the one on the screen.").encode(), status=404
+                _("This address is wrong or out of date: compare it with the one on the screen.").encode(), status=404
             )
         return Content(b"", status=303, location=f"phone#k={self._keys.chat}")

@@ -130,8 +130,8 @@ def host_name_in(address: str) -> str:
 def _refusal(status: int, address: str) -> web.Response:
     name = host_name_in(address)
     text = _(
-        "Open the address that Coreto printed. To reach the page through a proxy or under another name, start Coreto "
-        "with --page-host {name}.",
+        "Open the address that Coreto printed. To reach the web interface through a proxy or under another name, "
+        "start Coreto with --page-host {name}.",
         name=name if name and name not in LOOPBACK_NAMES else _("NAME"),
     )
     return web.Response(status=status, text=text + "\n", headers=HEADERS)

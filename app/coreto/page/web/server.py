@@ -215,7 +215,7 @@ class PageServer:
     def _report_crash(self, error: Exception) -> None:
         while isinstance(error, ExceptionGroup):
             error = error.exceptions[0]
-        sentence = _("The page is restarting after an error. Please report it: {error}", error=repr(error))
+        sentence = _("The web interface is restarting after an error. Please report it: {error}", error=repr(error))
         self._report_error(f"{sentence} {log_crash(error)}".rstrip())
 
     def _application(self) -> web.Application:

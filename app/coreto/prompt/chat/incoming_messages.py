@@ -162,7 +162,7 @@ class Arrivals:
 
     def _announce(self, notice: str, change: ChannelChange) -> None:
         if change.author:
-            notice += " " + _("{user} did that.", user=change.author)
+            notice += " " + _("{user} made this change.", user=change.author)
         self._session.notices.add(notice)
 
     def _rename(self, channel: str, new_name: str) -> None:

@@ -42,11 +42,11 @@ def join(session: ChatSession, conversation: str) -> Done | Messages:
     rows = scan.visible
     if not rows:
         return Done(
-            scan.explain(_("You are in {channel}. The messages of people you ignore are hidden.", channel=heading))
+            scan.explain(_("You are in {channel}. Messages from people you ignore are hidden.", channel=heading))
         )
     messages = as_chat_messages(session, conversation, rows)
     is_new = [read_position is not None and row.index > read_position and row.user != session.user for row in rows]
-    title = scan.explain(_("You are in {channel}. The last messages:", channel=heading))
+    title = scan.explain(_("You are in {channel}. Latest messages:", channel=heading))
     return Messages(title, _mark_first_new(messages, is_new))
 
 

@@ -15,7 +15,8 @@ def absent_voter_text(session: ChatSession, state: ClusterState, name: str) -> s
     command = _start_command(session, name)
     if cause := stop_text(state, name):
         advice = _(
-            "When that is mended, run `{command}` on its machine, with its --data if it had one.", command=command
+            "Once that is fixed, run `{command}` on its machine, with the same --data as before, if any.",
+            command=command,
         )
         return f"{cause} {advice}"
     return absent_machine_text(name, command)

@@ -79,16 +79,14 @@ def announcement_result(name: str, *, has_subscribers: bool) -> Done:
     if has_subscribers:
         confirmation = _("Announced {name} as coordinator to all subscribers.", name=name)
     else:
-        confirmation = _(
-            "Announced {name} as coordinator, but no program receives announcements at the moment.", name=name
-        )
+        confirmation = _("Announced {name} as coordinator, but no program is listening for announcements.", name=name)
     return Done(f"{confirmation}\n{announcement_note(name)}")
 
 
 def announcement_note(name: str) -> str:
     return _(
-        "This is not an election: Coreto's servers keep the coordinator that a majority elected, and show {name} "
-        "only as the announced coordinator. Servers and clients from other groups that believe announcements will "
-        "follow {name}.",
+        "This is not an election: Coreto's servers keep the coordinator that a majority elected, and show {name} only "
+        "as the announced coordinator. Other groups' servers and clients will follow {name} if they trust "
+        "announcements.",
         name=name,
     )

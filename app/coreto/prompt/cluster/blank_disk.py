@@ -27,8 +27,8 @@ def ask_before_blanking(session: ChatSession, name: str, line: str) -> Done | No
     dialogue.command_to_confirm = line
     return Done(
         _(
-            "{name} may have the last copy of acknowledged messages: too few other voters answer and have their data. "
-            "With a blank disk, the chat may stop for good. Type yes to blank it anyway.",
+            "{name} may have the last copy of acknowledged messages: too few other voters are responding and have "
+            "their data. With a blank disk, the chat may stop for good. Type yes to wipe it anyway.",
             name=name,
         )
     )

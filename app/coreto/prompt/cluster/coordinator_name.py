@@ -77,5 +77,5 @@ def await_coordinator(session: ChatSession) -> str:
 
 def no_coordinator_sentence(view: ClusterView) -> str:
     if view.voters and view.state.service in ("unknown", "silent"):
-        return _("No majority of the servers has confirmed a coordinator in time.")
+        return _("No coordinator was confirmed by a majority in time.")
     return _("The servers have no coordinator at the moment.")

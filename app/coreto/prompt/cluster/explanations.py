@@ -20,8 +20,8 @@ _INTRODUCTIONS: dict[VoterState, str] = {
     "down": N_("{who} is down."),
     "paused": N_("{who} is paused."),
     "cut_off": N_("{who} is running, but is cut off."),
-    "unresponsive": N_("{who} does not answer."),
-    "unknown": N_("The state of {who} is not known here."),
+    "unresponsive": N_("{who} is not responding."),
+    "unknown": N_("The state of {who} is unknown from here."),
 }
 
 
@@ -32,9 +32,9 @@ def explain_coordinator(session: ChatSession) -> tuple[str, Chain]:
     if state.service == "working":
         return why_confirmed_coordinator(events, state.coordinator, state.epoch or 0)
     if state.writes not in ("refused", "waiting") and state.service != "electing":
-        present = _("No majority of the servers has confirmed a coordinator in time.")
+        present = _("No coordinator was confirmed by a majority in time.")
     elif state.silent_majority:
-        present = _("No server that this machine reaches is the coordinator now.")
+        present = _("None of the servers this machine can reach is the coordinator.")
     else:
         present = _("There is no coordinator now.")
     past, chain = why_no_coordinator(events)
@@ -51,7 +51,7 @@ def explain_role(session: ChatSession, name: str) -> tuple[str, Chain]:
     chain = history_of(journal.events(), name, is_running=is_running, runs_here=name in faults.local_names)
     names = dict.fromkeys((*view.state.programs, *view.servers))
     if name in view.state.removed:
-        present = _("{name} has no vote, and has stopped. To bring it back, type /promote {name}.", name=name)
+        present = _("{name} is not a voter and has stopped. To bring it back, type /promote {name}.", name=name)
     elif view.is_absent(name) and name not in view.state.programs:
         present = absent_voter_text(session, view.state, name)
     elif name in names or chain:

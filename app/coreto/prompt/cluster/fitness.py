@@ -8,9 +8,9 @@ from coreto.texts import N_, _
 from coreto.wire.vitals import SlowWrites
 
 _SLOW_PARTS = {
-    "disk": N_("slow disk at {names}"),
-    "processor": N_("too little CPU time at {names}"),
-    "links": N_("slow links at {names}"),
+    "disk": N_("slow disk on {names}"),
+    "processor": N_("too little CPU time on {names}"),
+    "links": N_("slow links on {names}"),
 }
 
 
@@ -20,7 +20,7 @@ def unfit_text(state: ClusterState, name: str) -> str:
     if reason is None:
         return ""
     if name == state.coordinator:
-        template = N_("{who} still coordinates, but {why}")
+        template = N_("{who} is still the coordinator, but {why}")
     elif name in _higher_ranks(state):
         template = N_("{who} has a higher rank, but {why}")
     else:
@@ -47,12 +47,12 @@ def waiting_text(state: ClusterState) -> str:
         return ""
     status = state.statuses[name]
     if status.preempts is False:
-        return _("{who} has a higher rank, but handovers are switched off.", who=name)
+        return _("{who} has a higher rank, but handovers are turned off.", who=name)
     if name in status.unfit:  # the whole network is slow, so `state` blames no single voter
         return _("{who} has a higher rank, but a slower route to the broker.", who=name)
     if status.handover_delay is None:
         return ""
-    template = N_("{who} has a higher rank, and takes over after {time} without trouble.")
+    template = N_("{who} has a higher rank, and takes over after {time} without problems.")
     return _(template, who=name, time=write_span(status.handover_delay))
 
 

@@ -138,7 +138,9 @@ def _problems_of(view: ClusterView) -> tuple[str, ...]:
     )
     worst_problem = view.problem
     if state.writes == "misrouted":  # `view.problem` leaves out the cause, to fit the status line
-        template = N_("the broker gets no answer from the coordinator {name}: messages that go through it may fail")
+        template = N_(
+            "the coordinator {name} is not responding to the broker: messages sent through the broker may fail"
+        )
         worst_problem = _(template, name=view.coordinator)
     slowness = "" if state.has_tolerable_delay else _slowness_of(state)
     return tuple(filter(None, (worst_problem, slowness, *voter_problems, *_lesser_problems(view, names_servers=True))))
@@ -159,11 +161,11 @@ def _cause_of(view: ClusterView) -> str:
     if state.writes == "slow":
         return _("Messages may time out while they wait for {names}.", names=", ".join(state.slow_disks))
     if state.writes == "unsent" and state.broker == "stranded":
-        return _("The broker gets no answer from the servers.")
+        return _("The servers are not responding to the broker.")
     if state.writes == "unsent":
-        return _("the broker does not answer")
+        return _("the broker is not responding")
     if state.writes == "unknown" and state.service == "unknown" and state.stream_failure is None:
-        return _("No majority of the servers has answered in time.")
+        return _("Too few servers responded in time to form a majority.")
     return "" if state.writes in ("misrouted", "waiting") or state.service == "no_quorum" else view.problem
 
 
@@ -178,7 +180,7 @@ def _slowness_of(state: ClusterState) -> str:
 def _lesser_problems(view: ClusterView, *, names_servers: bool = False) -> tuple[str, ...]:
     """Return the texts that follow the worst problem and those of single servers. Some may be empty."""
     is_external = view.state.service == "external"
-    unknown = _("These servers are not Coreto's, and do not report whether a majority works") if is_external else ""
+    unknown = _("These servers are not Coreto's, and do not report whether they have a majority") if is_external else ""
     return (*view.other_problems, unknown, _silent_majority_text(view, names_servers=names_servers), *view.warnings)
 
 
@@ -246,7 +248,7 @@ def verdict(health: Health) -> str:
 
 def _describe_logs(servers: Sequence[ServerHealth]) -> str:
     if unknown_names := [server.name for server in servers if server.behind is None]:
-        return _("It is not known yet whether {names} lacks log entries.", names=", ".join(unknown_names))
+        return _("It is not yet known whether log entries are missing on {names}.", names=", ".join(unknown_names))
     if lagging_names := [server.name for server in servers if server.behind]:
         return _("The newest log entries are still being copied to {names}.", names=", ".join(lagging_names))
     return plural(len(servers), N_("It has the whole log."), N_("All {count} have the whole log."))
@@ -259,7 +261,10 @@ def _state_of(name: str, voter: Voter) -> str:
     state = _(DISPLAYED_STATES[voter.state])
     if voter.has_replied and voter.silent is not None and voter.silent >= COPY_TIMEOUT:
         return _(
-            "{name} has confirmed no copy for {time} ({state})", name=name, time=write_span(voter.silent), state=state
+            "{name} has not acknowledged any entry for {time} ({state})",
+            name=name,
+            time=write_span(voter.silent),
+            state=state,
         )
     return f"{name}: {state}"
 
@@ -274,14 +279,14 @@ def _trouble_of(name: str, cluster: ClusterState) -> str:
     if (stop := stop_text(cluster, name)) or voter is None:
         return stop
     if voter.is_rejoining and not cluster.coordinator:
-        return _("{name} came back with a blank disk, and votes again only once a coordinator admits it", name=name)
+        return _("{name} came back with a blank disk, and cannot vote until a coordinator readmits it", name=name)
     if voter.is_rejoining and voter.behind:
         template = N_("{name} came back without its data, and is copying the log (missing entries: {count})")
         return _(template, name=name, count=voter.behind)
     if voter.is_rejoining:
         template = N_(
-            "{name} came back with another data folder, or an empty one, and does not vote yet. That usually ends by "
-            "itself within seconds; if it lasts, type /promote {name}"
+            "{name} came back with a different or empty data folder, and does not vote yet. This usually resolves "
+            "itself within seconds; if not, type /promote {name}"
         )
         return _(template, name=name)
     if name in cluster.unfit:

@@ -37,7 +37,7 @@ def invite(control: ControlClient, guest: str, host: str) -> Facts:
     describe_invitation = {"screen": _for_screen, "server": _for_server}.get(guest, _for_chat)
     title, facts = describe_invitation(control, access)
     if access.is_open and not former_access.is_open:
-        facts.append(Fact("opened", _("from now on"), _("anybody on this network can connect, until Coreto ends")))
+        facts.append(Fact("opened", _("from now on"), _("anybody on this network can connect until Coreto exits")))
     if other_addresses := control.other_addresses(access):
         choices = " · ".join(f"/invite {guest} {address}" for address in other_addresses)
         facts.append(Fact("addresses", _("wrong network?"), choices, is_copied=True))
@@ -80,15 +80,17 @@ def _for_server(control: ControlClient, access: NetworkAccess) -> tuple[str, lis
 
 def _for_teacher(control: ControlClient, access: NetworkAccess) -> Facts:
     if not access.is_open:
-        raise ChatError(_("Only a lab with servers on other machines can outlive this one: begin with /invite server."))
+        raise ChatError(
+            _("To survive losing this machine, the lab needs servers on other machines: start with /invite server.")
+        )
     folder = Path(control.info()["data"])
     port_flag = "" if access.base_port == BASE_PORT else f" --base-port {access.base_port}"
     codes = f"--join {own_key(folder).code} --teacher {own_key(folder, TEACHER_KEY_FILE).code}"
     command = f"coreto up --take-over HOST{port_flag} {codes}"
     return Facts(
-        _("To replace this machine if it is lost. Keep it elsewhere, and secret: it gives the teacher's rights"),
+        _("To replace this machine if it is lost. Keep it secret and store it elsewhere: it grants teacher access"),
         (
             Fact("teacher", _("in a terminal"), command, is_copied=True),
-            Fact("host", "HOST", _("the address of any machine whose server still runs")),
+            Fact("host", "HOST", _("the address of any machine whose server is still running")),
         ),
     )

@@ -225,16 +225,16 @@ def _is_other_cluster(old_view: ClusterView, new_view: ClusterView) -> bool:
 
 
 _HEALED_NOTICES = {
-    "proxy": N_("The servers reach the proxy again."),
-    "reference": N_("The servers reach the reference again."),
+    "proxy": N_("The servers can reach the proxy again."),
+    "reference": N_("The servers can reach the reference again."),
 }
 _STATE_NOTICES: dict[VoterState, str] = {
-    "alive": N_("{name} is back: {alive} of {total} {servers} are alive now."),
-    "killed": N_("{name} was killed: {alive} of {total} {servers} are alive now."),
-    "down": N_("{name} is down: {alive} of {total} {servers} are alive now."),
-    "paused": N_("{name} is paused: {alive} of {total} {servers} are alive now."),
-    "unresponsive": N_("{name} does not answer: {alive} of {total} {servers} are alive now."),
-    "cut_off": N_("{name} is cut off: it has no contact with the coordinator."),
+    "alive": N_("{name} is back: {alive} of {total} {servers} are alive."),
+    "killed": N_("{name} was killed: {alive} of {total} {servers} are alive."),
+    "down": N_("{name} is down: {alive} of {total} {servers} are alive."),
+    "paused": N_("{name} is paused: {alive} of {total} {servers} are alive."),
+    "unresponsive": N_("{name} is not responding: {alive} of {total} {servers} are alive."),
+    "cut_off": N_("{name} is cut off: it cannot reach the coordinator."),
 }
 
 
@@ -255,4 +255,4 @@ def _voter_notices(old_view: ClusterView, new_view: ClusterView, known_voters: d
             notices.append(_(_STATE_NOTICES[state], name=name, **counts))
     if notices or new_view.total == old_view.total or new_view.alive == old_view.alive:
         return notices
-    return [_("{alive} of {total} {servers} are alive now.", **counts)]
+    return [_("{alive} of {total} {servers} are alive.", **counts)]

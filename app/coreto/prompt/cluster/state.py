@@ -44,9 +44,9 @@ NO_SERVER_RUNS = N_("No server is running here. To start them, type /restart all
 
 RUNNING_STATES = ("alive", "cut_off")
 _SILENT_ROLES = {
-    "broker": N_("the broker does not answer"),
-    "proxy": N_("the proxy does not answer"),
-    "reference": N_("the reference does not answer"),
+    "broker": N_("the broker is not responding"),
+    "proxy": N_("the proxy is not responding"),
+    "reference": N_("the reference is not responding"),
 }
 _LINK_WARNINGS = {
     "proxy": N_("The proxy is cut off from {names}: only Coreto's own clients are sure to get new messages."),
@@ -153,8 +153,8 @@ def view_of(
 def absent_machine_text(name: str, command: str = "coreto server") -> str:
     """Return the advice for a voter that is down, and that the supervisor cannot reach."""
     return _(
-        "{name} is a voter, but does not answer. If its program has ended, run `{command}` on its machine, with its "
-        "--data if it had one. Otherwise check that machine's network.",
+        "{name} is a voter, but is not responding. If it has exited, run `{command}` on its machine, with the same "
+        "--data as before, if any. Otherwise check that machine's network.",
         name=name,
         command=command,
     )
@@ -166,13 +166,13 @@ def stop_text(state: ClusterState, name: str) -> str:
     if stop is None or state.state_of(name) != "down":
         return ""
     reason = str(Sentence(stop.reason, stop.fields)) if isinstance(stop, Halted) else stop.detail
-    return _("{name} has stopped by itself: {reason}.", name=name, reason=reason.removesuffix(".")) if reason else ""
+    return _("{name} has halted: {reason}.", name=name, reason=reason.removesuffix(".")) if reason else ""
 
 
 def no_server_text(paused_names: Sequence[str]) -> str:
     """Return the advice for a cluster whose servers the supervisor has all stopped."""
     if paused_names:
-        return _("No server is running here. To end the pause, type /resume {names}.", names=",".join(paused_names))
+        return _("No server is running here. To resume, type /resume {names}.", names=",".join(paused_names))
     return _(NO_SERVER_RUNS)
 
 
@@ -191,7 +191,7 @@ def cut_links(state: ClusterState) -> dict[str, tuple[str, ...]]:
 
 def link_warning(role: str, names: Sequence[str], coordinator: str = "") -> str:
     if role == "proxy" and coordinator and coordinator not in names:
-        return _("The proxy is cut off from {names}, but the coordinator reaches it.", names=", ".join(names))
+        return _("The proxy is cut off from {names}, but the coordinator can reach it.", names=", ".join(names))
     return _(_LINK_WARNINGS[role], names=", ".join(names))
 
 
@@ -215,13 +215,13 @@ def _describe_outage(state: ClusterState) -> str:
         case "lost_data":
             return _describe_lost_data(state)
         case "no_quorum" if any(voter.is_rejoining for voter in state.voters.values()):
-            return _("no quorum: too few voters are in contact and have their data; new messages are refused")
+            return _("no quorum: too few reachable voters still have their data; new messages are refused")
         case "no_quorum":
             return _no_quorum_text(state.reachable_count, len(state.voters))
         case "electing":
-            return _("no coordinator: the servers are electing one, and new messages wait for it")
+            return _("no coordinator: the servers are electing one, and new messages are on hold")
         case _:
-            return _("state unknown: no majority of the servers has answered in time")
+            return _("state unknown: too few servers responded in time to form a majority")
 
 
 def _describe_roles(state: ClusterState) -> Iterator[str]:
@@ -231,13 +231,13 @@ def _describe_roles(state: ClusterState) -> Iterator[str]:
     if state.broker in ("refuses", "unconfirmed"):
         yield _("messages that go through the broker may fail")
     elif state.broker == "stranded":
-        yield _("the broker gets no answer from the servers: only Coreto's own clients can write")
+        yield _("the servers are not responding to the broker: only Coreto's own clients can write")
     elif state.broker == "silent":
-        yield _("the broker does not answer: only Coreto's own clients can write")
+        yield _("the broker is not responding: only Coreto's own clients can write")
     if state.has_proxy is False:
-        yield _("the proxy does not answer: only Coreto's own clients get new messages")
+        yield _("the proxy is not responding: only Coreto's own clients get new messages")
     if state.has_reference is False:
-        yield _("the reference does not answer: no server can join")
+        yield _("the reference is not responding: no server can join")
 
 
 def describe_announcement(state: ClusterState, *, has_supervisor: bool) -> str:
@@ -256,9 +256,9 @@ def _describe_silence(state: ClusterState, faults: FaultsInForce | None, *, keep
     # The state of the broker according to the supervisor. If that is not known, assume that it runs.
     match next((role.state for role in faults.roles if role.name == "broker"), "running") if faults else "running":
         case "running" if keeps_trying:
-            return _("No server answers. This prompt keeps trying, and says when they are back.")
+            return _("No server is responding. This prompt will keep trying and tell you when they are back.")
         case "running":
-            return _("No server answers.")
+            return _("No server is responding.")
         case "paused":
             return _("The broker is paused, so nothing can be sent. To resume it, type /resume broker.")
         case _:
@@ -277,13 +277,14 @@ def _describe_lost_data(state: ClusterState) -> str:
     # instead of a blank one.
     if any(name in state.stops for name in state.lost_disks):
         cause = _(
-            "no quorum: the newest data is missing on {names}, as on a frozen disk", names=", ".join(state.lost_disks)
+            "no quorum: the newest data is missing on {names}, as happens with a frozen disk",
+            names=", ".join(state.lost_disks),
         )
     if not state.survivor:
         return _("{cause}, and there is no coordinator to copy it from", cause=cause)
     return _(
         "{cause}. If a server was started on the wrong folder, start it again with the right --data. Otherwise stop "
-        "all servers and run `coreto recover --new-cluster --data FOLDER` on the machine of {survivor}",
+        "all servers and run `coreto recover --new-cluster --data FOLDER` on {survivor}'s machine",
         cause=cause,
         survivor=state.survivor,
     )

@@ -19,22 +19,22 @@ def line_of(state: ClusterState) -> str:
     """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
     that no check describes, as in a recording."""
     if state.works_slowly and not state.loses_publications:
-        return _("The chat works slowly.")
+        return _("The chat works, but slowly.")
     match state.writes:
         case "stored" if not state.loses_publications:
             return _describe_majority(state)
         case "slow":
-            return _("The chat stalls: every write waits for a slow disk.")
+            return _("The chat is stalling: every write waits for a slow disk.")
         case "stored" | "unsent":
             return _("The chat works only for Coreto's own clients.")
         case "misrouted":
-            return _("The chat fails through the broker.")
+            return _("Messages sent through the broker are failing.")
         case "waiting":
-            return _("The chat waits: the servers are electing a coordinator.")
+            return _("The chat is on hold: the servers are electing a coordinator.")
         case "refused":
             return _describe_stop(state)
         case _:
-            return _("It is not known whether the chat works.")
+            return _("The chat's status is unknown.")
 
 
 def margin_of(state: ClusterState) -> str:
@@ -58,7 +58,7 @@ def _describe_majority(state: ClusterState) -> str:
     if len(state.voters) == 1:
         return _("The chat works: its only voter is a majority.")
     if state.contact_count == len(state.voters):
-        return _("The chat works: {count} of {total} {servers} answer.", **_counts(state))
+        return _("The chat works: {count} of {total} {servers} are responding.", **_counts(state))
     return _("The chat works: {count} of {total} {servers} are a majority.", **_counts(state))
 
 
@@ -74,21 +74,21 @@ def _describe_spares(state: ClusterState) -> str:
     if state.spare_count:
         return plural(
             state.spare_count,
-            N_("It survives the loss of any one of them."),
-            N_("It survives the loss of any {count} of them."),
+            N_("It can survive losing any one of them."),
+            N_("It can survive losing any {count} of them."),
         )
     if state.contact_count == len(state.voters) and state.is_margin_exact:
-        return _("One failure stops it.")
-    return _("One more failure stops it.") if state.is_margin_exact else _("One more failure can stop it.")
+        return _("One failure will stop it.")
+    return _("One more failure will stop it.") if state.is_margin_exact else _("One more failure could stop it.")
 
 
 def _describe_minority(state: ClusterState) -> str:
     if len(state.voters) == 1 and not state.contact_count:  # a learner has answered
-        return _("Its only voter does not answer.")
+        return _("Its only voter is not responding.")
     if state.contact_count is None:
-        template = N_("A majority is {majority} of {total} {servers}, but too few reach each other.")
+        template = N_("A majority is {majority} of {total} {servers}, but too few can reach each other.")
     elif state.silent_majority:
-        template = N_("A majority is {majority} of {total} {servers}, but this machine reaches only {count}.")
+        template = N_("A majority is {majority} of {total} {servers}, but this machine can reach only {count}.")
     else:
-        template = N_("A majority is {majority} of {total} {servers}, but the largest group in contact has {count}.")
+        template = N_("A majority is {majority} of {total} {servers}, but the largest connected group has {count}.")
     return _(template, **_counts(state))

@@ -54,7 +54,7 @@ STATUS_LABELS = {
     "time": N_("clock (s since 1970)"),
     "clock_offset": N_("clock difference from the others (s)"),
     "clock_drift": N_("clock drift (ppm)"),
-    "clock_round_trip": N_("round trip of the clock request (s)"),
+    "clock_round_trip": N_("clock request round trip (s)"),
     "clock_error": N_("clock error bound (s)"),
     "clock_adjustment": N_("last clock adjustment (s)"),
     "clock_how": N_("how the clock was corrected"),
@@ -302,7 +302,7 @@ def members_table(members: Members) -> Rows:
     columns = tuple(Column(key, _(MEMBER_HEADINGS[key])) for key in keys)
     cells = tuple(tuple(_server_cell(key, row[key]) for key in keys) for row in rows)
     counts = {"voters": len(members.voters), "learners": len(members.learners)}
-    return Rows(_("Members of the cluster: voters {voters}, learners {learners}", **counts), columns, cells)
+    return Rows(_("Cluster members: voters {voters}, learners {learners}", **counts), columns, cells)
 
 
 def member_rows(members: Members) -> list[dict[str, str | int | None]]:
@@ -369,7 +369,7 @@ def _member_rows(members: Members) -> Iterator[dict[str, str | int | None]]:
     for name, role in (voters | learners | external).items():
         server = listed_by_name.get(name)
         is_namesake = name in voters and name in learners
-        problem = _("its vote belongs to the data folder that it had before") if is_namesake else None
+        problem = _("its vote is tied to its previous data folder") if is_namesake else None
         yield {
             "name": name,
             "part": role,
@@ -419,8 +419,8 @@ def clock_table(rows: Sequence[Mapping[str, Any]], column_keys: Iterable[str] = 
 def clock_was_set(name: str, new_time: float) -> Done:
     """Return the confirmation that a clock was set."""
     message = _(
-        "The clock of {name} now reads {time}. This changes only the times it shows and stores; the coordinator "
-        "corrects it at the next comparison.",
+        "{name}'s clock now reads {time}. This only affects the times it shows and stores; the coordinator will "
+        "correct it at the next comparison.",
         name=name,
         time=time_of_day(new_time),
     )

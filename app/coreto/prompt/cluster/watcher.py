@@ -115,7 +115,7 @@ class ClusterWatcher:
         if isinstance(self.error, UnreachableError):
             raise self.error
         if self.error is None and self.view.is_unreachable and not self.view.state.has_reference:
-            raise UnreachableError(_("No server answers: is the cluster running?"), "silence")
+            raise UnreachableError(_("No server is responding: is the cluster running?"), "silence")
 
     def _ask_supervisor(self, control: ControlClient | None) -> None:
         position = next(self._positions)
@@ -150,7 +150,7 @@ class ClusterWatcher:
             )
         # The text of this refusal is about a write, which a check is not.
         if isinstance(self.error, RefusedError) and self.error.code == "no_coordinator":
-            return _("The broker answers, but it gets no answer from a server.")
+            return _("The broker is responding, but no server is responding to it.")
         return str(self.error or "")
 
 

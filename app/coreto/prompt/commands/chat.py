@@ -243,7 +243,7 @@ def _send(
         is_unknown = error.code == "unknown"
         session.own_messages.abandon(unknown=is_unknown)
         if is_unknown and session.interactive and session.follows(topic, direct=direct):
-            message = _("No answer from the servers. If the message was stored, it will appear here with a ✓.")
+            message = _("No response from the servers. If the message was stored, it will appear here with a ✓.")
             raise type(error)(message, error.code, error.rule) from error
         raise
     seq = _integer_in(reply, "seq")

@@ -72,7 +72,7 @@ def _channel(session: ChatSession, channel: str) -> Done | Messages:
 
 @command(
     "/topic [TEXT]",
-    N_("show or set the topic of the channel"),
+    N_("show or set the channel's topic"),
     "/topic prova na sexta",
     also="assunto tema",
     browser="chat",
@@ -129,7 +129,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
 
 @command(
     "/delete CHANNEL",
-    N_("delete your channel; its text stays on the disks"),
+    N_("delete your channel; its text stays on disk"),
     "/delete turma-b",
     "/delete estudo",
     also="apagar excluir",
@@ -146,8 +146,8 @@ def _delete(session: ChatSession, channel: str) -> Done:
     if dialogue.is_with_person and not is_confirmed and session.chat.history(channel=channel, limit=1):
         session.pending_command = dialogue.command_to_confirm = line
         question = _(
-            "Nobody will be able to read the messages of {channel} in the chat again, but their text stays on the "
-            "servers' disks. Type yes to delete it.",
+            "Nobody will be able to read the messages in {channel} again, but their text stays on the servers' disks. "
+            "Type yes to delete it.",
             channel=channel,
         )
         return Done(question)
@@ -219,8 +219,8 @@ def _export(session: ChatSession, file: str, place: str = "") -> Done:
     notices = write_parts(path, filter(None, parts()))
     confirmation = plural(
         count,
-        N_("One message from {place} was saved in {file}."),
-        N_("{count} messages from {place} were saved in {file}."),
+        N_("Saved one message from {place} to {file}."),
+        N_("Saved {count} messages from {place} to {file}."),
         place=place,
         file=path,
     )

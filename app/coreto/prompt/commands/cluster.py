@@ -219,7 +219,7 @@ def _advise_spare_key(session: ChatSession, members: Members) -> None:
     """If the cluster could go on without this machine, advise the teacher to keep the command for a take-over."""
     if members.has_all_voters and may_fail(members.machines(members.voters)):
         session.notices.add(
-            _("The lab can outlive this machine: type /invite teacher, and keep the command that it shows.")
+            _("The lab can survive losing this machine: type /invite teacher, and save the command it shows.")
         )
 
 
@@ -237,7 +237,7 @@ def _remove(session: ChatSession, server: str) -> Done:
 
 @command(
     "/clocks [all|tudo]",
-    N_("compare the clocks of the servers"),
+    N_("compare the servers' clocks"),
     "/clocks",
     "/clocks all",
     also="relogios",
@@ -252,14 +252,14 @@ def _clocks(session: ChatSession, detail: str = "") -> Rows:
     brief = msgspec.structs.replace(
         clock_table(clocks, BRIEF_CLOCK_COLUMNS),
         title=_("How far each clock is ahead of this machine's, and how it was last adjusted:"),
-        footer=" ".join([footer, _("Every measurement: /clocks all")]).strip(),
+        footer=" ".join([footer, _("All measurements: /clocks all")]).strip(),
     )
     return table if detail else msgspec.structs.replace(table, brief=brief)
 
 
 @command(
     "/poll-clock [SERVER]",
-    N_("read the clock of one server or of all"),
+    N_("read one server's clock, or all of them"),
     "/poll-clock s1",
     also="consultar-relogio",
     browser="watch",
@@ -277,7 +277,7 @@ def _left_out_clocks_footer(journal: JournalClient) -> str:
 
 @command(
     "/set-clock SERVER TIME",
-    N_("set the clock of a server"),
+    N_("set a server's clock"),
     "/set-clock s1 12:00:00",
     "/set-clock s1 now",
     also="relogio acertar-relogio",
@@ -319,7 +319,7 @@ def _election(session: ChatSession) -> Done:
 
 @command(
     "/hold-election [SERVER]",
-    N_("ask one server or all to hold an election"),
+    N_("ask one or all servers to hold an election"),
     "/hold-election s1",
     also="convocar-eleicao",
     browser="teach",
@@ -332,7 +332,7 @@ def _hold_election(session: ChatSession, server: str = "") -> Rows:
         raise ChatError(table.footer)
     if outcome.before != outcome.after:
         return table
-    reason = _("A server that still hears the coordinator starts no election.")
+    reason = _("A server won't start an election while it can still reach the coordinator.")
     return msgspec.structs.replace(table, footer=f"{table.footer} {reason} {_how_to_see_an_election(session)}")
 
 
@@ -341,7 +341,7 @@ def _how_to_see_an_election(session: ChatSession) -> str:
     state = session.check_cluster().state
     if state.spare_count:
         return _("To see one, type /kill coordinator.")
-    return _("Without it, the other voters might elect nobody. See /status.")
+    return _("Without it, the other voters might not be able to elect a coordinator. See /status.")
 
 
 def refuse_if_replaced(control: ControlClient) -> None:
@@ -465,7 +465,7 @@ def brief_table(title: str, steps: Sequence[tuple[Event, str]], question: str) -
     """Return as many of the latest steps as fit on one screen, and how to ask for all."""
     columns = Column("when", _("when")), Column("what", _("what happened"))
     rows = tuple((_event_time(event.time), description) for event, description in steps)
-    table = Rows(title, columns, rows, _("Every step: {command} all", command=question))
+    table = Rows(title, columns, rows, _("All steps: {command} all", command=question))
     # While the cluster has a problem, the status line may take three rows instead of one.
     while len(table.rows) > 1 and not fits_screen(table, spare_rows=2):
         table = msgspec.structs.replace(table, rows=table.rows[1:])
@@ -519,7 +519,7 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
 
 @command(
     "/trace [NUMBER] [messages]",
-    N_("show the last events"),
+    N_("show recent events"),
     "/trace 20 messages",
     also="rastro",
     browser="watch",
@@ -552,7 +552,7 @@ def _event_time(seconds: float) -> str:
 
 @command(
     "/diagram [coordinator|kill|message|NUMBER] [FILE.svg]",
-    N_("draw an election, a crash, your last message, or the last events"),
+    N_("draw an election, a crash, your last message, or recent events"),
     "/diagram 20",
     also="draw diagrama desenhar",
 )
@@ -603,5 +603,5 @@ def _picture_and_file(subject: str, file: str) -> tuple[str, Path | None]:
     if not file:
         return subject, None
     if not is_picture(file):
-        raise UsageError(_("Pictures are SVG files: write a name such as election.svg, not '{file}'.", file=file))
+        raise UsageError(_("Diagrams are SVG files: use a name such as election.svg, not '{file}'.", file=file))
     return subject, Path(file).expanduser()

@@ -98,7 +98,7 @@ def _learning_path_table() -> Rows:
     rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in ordered_steps]
     lesson_count = sum(step.kind == "lesson" for step in ordered_steps)
     rows.insert(lesson_count, first_steps_row)
-    title = _("The path. Take the lessons first, in this order.")
+    title = _("Learning path: take the lessons first, in this order.")
     footer = _("Type /learn {name} to begin in the browser. Scenarios run in this chat.", name=ordered_steps[0].name)
     hint = _("Type /learn {name} to begin in the browser. Scenarios and more: /learn all", name=ordered_steps[0].name)
     brief_rows = tuple((name, text) for _number, name, _kind, text in rows[: lesson_count + 1])
@@ -143,7 +143,7 @@ def _register_fault(
 )
 def _page(session: ChatSession) -> Done:
     reply = session.need_control().ask(ShowPage())
-    return Done(_("The page is open in your browser: {address}", address=reply.get("address", "")))
+    return Done(_("The web interface is open in your browser: {address}", address=reply.get("address", "")))
 
 
 def _register_role_fault(fault: type[AnyRoleFault]) -> None:
@@ -155,7 +155,7 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
 
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
         if options == BLANK_FLAG and (role in ALL or "," in role):
-            raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
+            raise UsageError(_("Wipe one disk at a time: the cluster cannot continue without a majority of its disks."))
         # A role that is really named `all` takes precedence. `names` joins several roles with commas.
         is_all = role in ALL and role not in session.known_names.roles
         names = _resolve_all(session, fault) if is_all else role
@@ -170,7 +170,7 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if fault is Pause and all(session.resume_counts[name] > earlier_counts[name] for name in names.split(",")):
             # While this /pause waited for its confirmation, a later /resume or /restart of all these roles overtook it
             # (see `execution_lanes`). The usual reply, that they are paused, would be wrong by now.
-            return Done(_("The pause of {name} was ended by a later command.", name=names))
+            return Done(_("{name}'s pause was ended by a later command.", name=names))
         if is_needless:
             return Done(_("{name} was not paused by Coreto.", name=names))
         return Done(request.reply())
@@ -206,7 +206,9 @@ def _blank_disk(session: ChatSession, name: str) -> Done:
     session.refresh_faults()
     if not is_needed or not copy:
         return Done(request.reply())
-    warning = _("{name} is running again with a blank disk, and may find no majority to copy the log from.", name=name)
+    warning = _(
+        "{name} is running again with a blank disk, and may not find a majority to copy the log from.", name=name
+    )
     return Done(f"{warning} {how_to_restore(copy)}")
 
 
@@ -230,11 +232,11 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
     role_states = session.need_control().in_force().roles
     if stopped_names := [role.name for role in role_states if role.state != "running"]:
         reply = _(
-            "No network fault is active any more. Still not running: {names}. Type /restart all.",
+            "All network faults are cleared. Still not running: {names}. Type /restart all.",
             names=", ".join(stopped_names),
         )
     elif any(map(session.cluster.is_absent, session.cluster.voters)):
-        reply = _("No network fault is active any more.")
+        reply = _("All network faults are cleared.")
     else:
         reply = _(Heal.injected_reply)
     if faulty_names := [role.name for role in role_states if role.faults]:
@@ -254,7 +256,7 @@ def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
         servers = session.check_cluster().servers
         names = [role.name for role in roles if role.state == "running" and role.name in servers]
     if not names:
-        raise ChatError(_("There is nothing left to do that to: type /faults to see the state of the programs."))
+        raise ChatError(_("This command has no programs left to act on: type /faults to see their state."))
     return ",".join(names)
 
 

@@ -56,7 +56,7 @@ INPUT_KEYS = (
     ("→", N_("accept the suggestion in grey")),
     ("Esc", N_("close the menu")),
     ("Ctrl-R", N_("search earlier lines")),
-    ("Alt-Enter", N_("begin a new line in the message")),
+    ("Alt-Enter", N_("start a new line in the message")),
     ("Ctrl-C", N_("clear the line; if it is already empty, stop waiting for the servers")),
     ("Ctrl-D", N_("leave")),
 )
@@ -69,7 +69,7 @@ FIRST_SCREEN = {
         "kill": N_("kill a server"),
         "restart": N_("start it again"),
         "partition": N_("cut the network"),
-        "heal": N_("mend the network"),
+        "heal": N_("heal the network"),
         "why": N_("explain what happened"),
     },
     N_("Learn"): {"page": N_("see it in the browser"), "learn": N_("lessons and scenarios")},
@@ -121,7 +121,7 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
 
 @command(
     f"/show [{'|'.join(SHOW_OPTIONS)}] [on|off]",
-    N_("show or hide details of messages"),
+    N_("show or hide message details"),
     "/show lamport on",
     also="set time mostrar",
     has_browser_version=True,
@@ -242,7 +242,12 @@ def _plain(session: ChatSession, state: str = "on") -> Done | Leave:
 @command("/up", N_("restart a cluster here after it was stopped at another prompt"), "/up", also="reabrir")
 def _up(session: ChatSession) -> Leave:
     if session.control is None:
-        raise ChatError(_("This prompt only chats, and has none of the cluster's data: start it with `coreto up`."))
+        raise ChatError(
+            _(
+                "This prompt is only a chat client and has none of the cluster's data: start the cluster with `coreto "
+                "up`."
+            )
+        )
     if not session.watcher.is_abandoned and session.control.is_running():
         raise ChatError(_("The cluster is already running."))
     session.chat.give_up(for_good=True)  # requests to the stopped cluster will never be answered
@@ -257,11 +262,14 @@ def _quit(session: ChatSession) -> Leave:
         return Leave()
     if _has_majority_elsewhere(session):
         return Leave(
-            _("Broker, proxy and page are stopping. Terminal chats go on while the other machines' servers run.")
+            _(
+                "The broker, proxy and web interface are stopping. Terminal chats keep working as long as the servers "
+                "on other machines are running."
+            )
         )
     message = _(
-        "The cluster is stopping, also for those who wrote in the last ten minutes: {names}. To restart it, type /up "
-        "at another prompt.",
+        "The cluster is stopping for everyone, including those who wrote in the last ten minutes: {names}. To restart "
+        "it, type /up at another prompt.",
         names=", ".join(other_users),
     )
     return Leave(message)

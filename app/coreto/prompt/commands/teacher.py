@@ -146,7 +146,7 @@ def _bots(session: ChatSession, count: str = "") -> Done:
     ]
     if failures := reply.get("failures"):
         reason = next(iter(failures.values()))
-        sentences.append(_("The messages of {names} fail. {reason}", names=", ".join(failures), reason=reason))
+        sentences.append(_("Messages from {names} are failing. {reason}", names=", ".join(failures), reason=reason))
     elif session.open_conversation not in CHANNELS:
         sentences.append(_("To read them, type /join {channel}.", channel=CHANNELS[0]))
     return Done(" ".join([*sentences, _("To stop them, type /bots 0.")]))
@@ -184,7 +184,7 @@ def _current_rules(session: ChatSession) -> Facts:
     for name, machines in moderation.get("muted_authors", {}).items():
         muted_labels.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
     return Facts(
-        _("The class"),
+        _("Class rules"),
         (
             Fact("writing", _("who can write"), _("only the teacher") if moderation.get("closed") else _("everybody")),
             Fact(

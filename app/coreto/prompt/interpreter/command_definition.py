@@ -69,16 +69,14 @@ MEANINGS: dict[Kind, str] = {
     "server": N_("a server, or `coordinator` (to see all, type /servers)"),
     "role": N_("a server, `coordinator`, `reference`, `broker` or `proxy`; several with commas, or `all`"),
     "number": N_("a number from 1 to {limit}"),
-    "count": N_("how many, from 0 up"),
+    "count": N_("a number, 0 or more"),
     "file": N_("a new file"),
-    "address": N_("one of the addresses of this machine"),
+    "address": N_("one of this machine's addresses"),
     "command": N_("a command, or a group of commands"),
-    "lesson": N_("a step of the path (for the list, type /learn all)"),
+    "lesson": N_("a step in the learning path (for the list, type /learn all)"),
     "text": N_("any text, to the end of the line"),
     "moment": N_("12:00:00, 2025-03-01T12:00:00 or `now`"),
-    "roles": N_(
-        "names of servers, or `reference`, `broker` or `proxy`; KIND is a type of message (for example: append)"
-    ),
+    "roles": N_("server names, or `reference`, `broker` or `proxy`; KIND is a message type (for example: append)"),
     "amount": N_("a number with its unit: 50ms, +5s, 300ppm"),
 }
 """Explanations of the kinds of arguments."""

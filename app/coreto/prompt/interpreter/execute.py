@@ -134,7 +134,7 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
         session.pending_command = line
         return Done(_("Commands begin with a slash: /{word}. To send the word itself, type it again.", word=word))
     if parsed.command.name == "invite" and session.control is not None and offer_protection(session, postponed=line):
-        return Done(_("The people whom you invite can write under any name that is not protected."))
+        return Done(_("The people you invite can write under any name that is not protected."))
     return None
 
 
@@ -151,7 +151,7 @@ def _run(session: ChatSession, parsed: Parsed, line: str) -> Result:
         if error.rule != NO_REFERENCE or session.control is None:
             raise
         # The usual error advises checking the reference's address and port, which this prompt got from the cluster.
-        message = _("The reference does not answer: type /why down reference, or try again in a moment.")
+        message = _("The reference is not responding: type /why down reference, or try again in a moment.")
         raise UnreachableError(message, error.code, error.rule) from None
     if isinstance(result, Messages):
         session.shown_messages.extend(result.messages)
@@ -165,7 +165,7 @@ def _report_dropped_command(session: ChatSession, pending_command: str, line: st
         # /promote adds `now` to its pending command, to skip the question after a yes. The user has not typed it.
         command = pending_command.removesuffix(" now") if words[0] == "/promote" else pending_command
         session.notices.add(
-            _("{command} was not carried out, because you did not answer yes. You can type it again.", command=command)
+            _("{command} was not run, because you did not answer yes. You can type it again.", command=command)
         )
 
 
@@ -189,12 +189,12 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
         if is_login_with_name and session.is_watched and not session.user:
             session.postponed_login = parsed.arguments["user"]
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
-            raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
+            raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it recovers.")])) from None
         if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
             # Show the cause that the regular check has found. The code `unknown` means that the outcome is open.
             message = session.cluster.problem.removesuffix(".") + "."
             if error.code == "unknown" and name not in READ_ONLY_COMMANDS:
-                message += " " + _("The command may still be carried out.")
+                message += " " + _("The command may still take effect.")
             raise _with_message(error, message.strip()) from None
         if name in READ_ONLY_COMMANDS and isinstance(error, RefusedError):
             raise _with_message(error, _why_no_answer(session, name) or str(error)) from None

@@ -43,7 +43,7 @@ def take_answer(session: ChatSession, line: str) -> Reading | Done | None:
         return None
     session.offered_readings = ()
     if is_command(line):
-        session.notices.add(_("/{name} was not carried out, because you chose nobody.", name=readings[0].command.name))
+        session.notices.add(_("/{name} was not run, because you did not choose anyone.", name=readings[0].command.name))
         return None
     answer = line.strip()
     by_answer = {reading.user: reading for reading in readings}
@@ -60,7 +60,7 @@ def take_answer(session: ChatSession, line: str) -> Reading | Done | None:
 
 def _question(readings: Sequence[Reading]) -> str:
     choices = (_("{number} for {user}", number=number, user=reading.user) for number, reading in enumerate(readings, 1))
-    return _("Whom do you mean? Type {choices}, or no to cancel.", choices=", ".join(choices))
+    return _("Who do you mean? Type {choices}, or no to cancel.", choices=", ".join(choices))
 
 
 def longer_name_hint(session: ChatSession, line: str) -> str:

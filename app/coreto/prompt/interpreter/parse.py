@@ -133,7 +133,7 @@ def _history_arguments(rest: str) -> dict[str, str]:
     except UsageError as error:
         if place.startswith("@") or not others[:1].isupper():
             raise
-        hint = _("For the messages with a person, type /history @{name}.", name=excerpt(rest, QUOTED_INPUT_MAX))
+        hint = _("To see your messages with a person, type /history @{name}.", name=excerpt(rest, QUOTED_INPUT_MAX))
         raise UsageError(hint) from error
 
 

@@ -89,7 +89,9 @@ class NameDialogue:
         if self.is_with_person:
             self.awaits_code_of = user
             self.banner = _(
-                "Type the code of {user}. Without it, type ask to ask the teacher; Enter goes back.", user=user
+                "Type the code for {user}. If you don't have it, type ask to ask the teacher, or press Enter to go "
+                "back.",
+                user=user,
             )
 
     def hides(self, line: str) -> bool:

@@ -55,7 +55,7 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
     if is_offering:
         session.notices.add(_unprotected_notice())
         if postponed_command and postponed_command.strip() != answer:
-            notice = _("{command} was not carried out. You can type it again.", command=postponed_command)
+            notice = _("{command} was not run. You can type it again.", command=postponed_command)
             session.notices.add(notice)
     # Enter alone leaves the question for a code, or hides a code that the banner shows.
     if banner and not answer:
@@ -63,7 +63,7 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
             return Done(_("You can choose another name with /login."))
         if session.interactive:
             return Done(_("The code is no longer shown."))
-        return Done(_("The code stays on this screen: clear it before others look."))
+        return Done(_("The code stays on this screen: clear it before anyone sees it."))
     if awaits_code_of and comparable(answer) in ASK:
         return _ask_teacher(session, awaits_code_of)
     if awaits_code_of and not answer.startswith("/"):
@@ -98,8 +98,8 @@ def _take_code(session: ChatSession, line: str) -> str:
     if has_stray_code(line, session.name_dialogue.codes):
         raise CodeError(
             _(
-                "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
-                "are asked for it."
+                "This looks like a name code, so it was not sent: enter the name first, and the code when you are "
+                "asked for it."
             )
         )
     return line
@@ -115,7 +115,7 @@ def _ask_teacher(session: ChatSession, user: str) -> Done:
     _save_code(session, reply["user"], code)  # the teacher may agree after this prompt was closed
     return Done(
         _(
-            "Show the teacher these digits: {digits}. You are logged in as {user} as soon as the teacher agrees.",
+            "Show the teacher these digits: {digits}. You will be logged in as {user} as soon as the teacher approves.",
             digits=reply["digits"],
             user=user,
         )
@@ -239,15 +239,15 @@ def protect(session: ChatSession) -> Done:
         _show_code(session, user, code)
         return Done(
             _(
-                "The name {user} is protected. Note down its code: it gets the name back on any device. On a shared "
-                "machine, leave with /logout.",
+                "The name {user} is protected. Write down its code: it lets you use the name on any device. On a "
+                "shared machine, leave with /logout.",
                 user=user,
             )
         )
     return Done(
         _(
-            "The name {user} is protected. For another device, /protect shows its code. On a shared machine, leave "
-            "with /logout.",
+            "The name {user} is protected. To use another device, get its code with /protect. On a shared machine, "
+            "leave with /logout.",
             user=user,
         )
     )
@@ -310,7 +310,7 @@ def forget_code(session: ChatSession, user: str) -> None:
     session.chat.codes.forget(user)
     _save_code(session, user, "")
     if code and session.name_dialogue.is_with_person and session.control is None:
-        _put_in_banner(session, _("Note down your code, which this machine has forgotten: {code}", code=code))
+        _put_in_banner(session, _("Write down your code, since this machine no longer stores it: {code}", code=code))
 
 
 def _put_in_banner(session: ChatSession, sentence_with_code: str) -> None:
@@ -332,8 +332,8 @@ def _projector_warning(session: ChatSession, line: str) -> Done | None:
 
 def _show_code(session: ChatSession, user: str, code: str) -> Done:
     if not session.name_dialogue.is_with_person:
-        return Done(_("The code of {user} is {code}", user=user, code=code))
-    _put_in_banner(session, _("The code of {user} is {code}", user=user, code=code))
+        return Done(_("The code for {user} is {code}", user=user, code=code))
+    _put_in_banner(session, _("The code for {user} is {code}", user=user, code=code))
     return Done(_("On the other device, log in as {user}, and then type this code.", user=user))
 
 

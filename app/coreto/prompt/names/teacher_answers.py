@@ -26,18 +26,16 @@ def list_requests(session: ChatSession) -> Done | Rows:
     requests = [{**request, "digits": str(request["digits"])} for request in status["requests"]]
     rows = tuple(tuple(request[key] for key in labels) for request in requests)
     advice = _(
-        "Compare the digits on the person's screen, and type /class confirm USER DIGITS. Or type /class admit for all "
-        "that are not contested: they get no earlier private messages."
+        "Compare the digits with those on the person's screen, and type /class confirm USER DIGITS. Or type /class "
+        "admit to accept all uncontested requests, without their earlier private messages."
     )
     columns = tuple(Column(key, label) for key, label in labels.items())
-    return Rows(_("Requests for names: {count}", count=len(rows)), columns, rows, advice)
+    return Rows(_("Name requests: {count}", count=len(rows)), columns, rows, advice)
 
 
 def confirm(session: ChatSession, user: str, digits: int) -> Done:
     session.chat.moderate("confirm", user=user, number=digits)
-    return Done(
-        _("{user} has the name again, with all its messages. Its earlier codes have stopped working.", user=user)
-    )
+    return Done(_("{user} has the name back, with all its messages. Its old codes no longer work.", user=user))
 
 
 def admit(session: ChatSession) -> Done:

@@ -73,7 +73,7 @@ class _StoredHistory(FileHistory):
                 self._has_warned = True
                 self._warn(
                     _(
-                        "What you type cannot be saved in {file} ({error}). The chat works without that.",
+                        "Your input history cannot be saved to {file} ({error}). The chat still works.",
                         file=self._path,
                         error=error.strerror,
                     )

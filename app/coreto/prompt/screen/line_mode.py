@@ -214,7 +214,7 @@ class LineMode:
 
     def _report_overtaking(self) -> None:
         with self._output_lock:
-            write_lines(self._stderr, [_("An earlier line is not confirmed yet. The next command runs without it.")])
+            write_lines(self._stderr, [_("An earlier line is not confirmed yet. The next command won't wait for it.")])
 
     def _show(self, result: Result) -> None:
         result = for_person(result) if self._is_spoken else result

@@ -253,7 +253,7 @@ class TerminalPrompt:
         cancelled_count = self._queues.cancel("chat", "cluster")
         self._session.chat.give_up()  # a cancelled line may be waiting for the connection, which another queue is using
         if cancelled_count:
-            self._write_sentences("warning", _("Commands not carried out: {count}.", count=cancelled_count))
+            self._write_sentences("warning", _("Commands not run: {count}.", count=cancelled_count))
 
     def _clear_private_text(self) -> None:
         """After a logout, clear every place from which the next person could get the user's text back."""

@@ -136,14 +136,14 @@ class TappedProject:
             rows.append((name, _(STATES[self.run.state(name)]), sign + role, *counts))
         running = sum(self.run.state(name) == "running" for name in self.run.containers)
         title = _("Containers: {running} of {total} running", running=running, total=len(rows))
-        footer = " ".join([_("≈ is inferred from the traffic."), *summary.problems])
+        footer = " ".join([_("≈ means inferred from the traffic."), *summary.problems])
         return Rows(title, tuple(Column(*column) for column in labels.items()), tuple(rows), footer)
 
     def election(self) -> Done | Rows:
         announcements = self.summary().announcements[-ROWS_DEFAULT:]
         if not announcements:
             return Done(_("Coordinator: unknown (no announcement was seen)"))
-        title = _("Coordinator: {name} (by the latest announcement)", name=f"≈ {announcements[-1].coordinator}")
+        title = _("Coordinator: {name} (per the latest announcement)", name=f"≈ {announcements[-1].coordinator}")
         columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
         return Rows(
             title,
@@ -164,7 +164,7 @@ class TappedProject:
     def logs(self, name: str, count: str = "") -> Rows:
         name, limit = self._name_and_count(f"{name} {count}")
         lines = self.run.log(name)[-limit:]
-        return Rows(_("The last lines of {name}:", name=name), (Column("text", ""),), tuple((line,) for line in lines))
+        return Rows(_("Latest output from {name}:", name=name), (Column("text", ""),), tuple((line,) for line in lines))
 
     def messages(self, name: str = "", count: str = "") -> Rows:
         name, limit = self._name_and_count(f"{name} {count}")
@@ -176,7 +176,7 @@ class TappedProject:
             (message.time, message.lane, message.peer, f"{message.topic} {message.payload}".strip())
             for message in messages
         )
-        return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
+        return Rows(_("Latest messages: {count}", count=len(rows)), columns, rows)
 
     def faults(self) -> Rows:
         rows = describe_active_faults(self.run.faults())
@@ -186,7 +186,7 @@ class TappedProject:
     def inject_container_fault(self, fault: type[Kill | Restart | Pause | Resume], rest: str) -> Done:
         name, *options = rest.split()
         if options:
-            raise UsageError(_("A container takes no option here: write only its name."))
+            raise UsageError(_("This command takes no options for a container: give only its name."))
         request: RoleFault = fault(self._resolve_coordinator(name))
         actions = {Kill: self.run.kill, Restart: self.run.restart, Pause: self.run.pause, Resume: self.run.resume}
         actions[fault](request.name)
@@ -206,8 +206,8 @@ class TappedProject:
 
     def page(self) -> Done:
         if self.show_page is None:
-            raise ChatError(_("There is no page, because the tap was started with --no-page."))
-        return Done(_("The page is open in your browser: {address}", address=self.show_page()))
+            raise ChatError(_("There is no web interface, because the tap was started with --no-page."))
+        return Done(_("The web interface is open in your browser: {address}", address=self.show_page()))
 
     def wait(self, rest: str) -> Done:
         wait(self.run, read_duration(rest))
@@ -253,7 +253,7 @@ def _time_column() -> Column:
 def _help(_project: TappedProject) -> Rows:
     columns = Column("command", _("command")), Column("help", _("what it does"))
     rows = tuple((command.usage, _(command.help)) for command in COMMANDS)
-    return Rows("", columns, rows, _("As a container's name, `coordinator` means the one that was announced last."))
+    return Rows("", columns, rows, _("In place of a container name, `coordinator` means the last one announced."))
 
 
 def _command_names(fault: type[Fault]) -> tuple[str, ...]:
@@ -296,13 +296,11 @@ _CONTAINER = Argument("name", "role", N_("CONTAINER"))
 _COUNT = Argument("count", "role", N_("NUMBER"), optional=True)
 FAULT_COMMANDS = (
     _container_fault_command(Kill, N_("kill a container")),
-    _container_fault_command(Restart, N_("start a container again, with the files that it had")),
+    _container_fault_command(Restart, N_("restart a container, keeping its files")),
     _container_fault_command(Pause, Pause.help),
     _container_fault_command(Resume, Resume.help),
     _link_fault_command(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
-    _link_fault_command(
-        Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"
-    ),
+    _link_fault_command(Drop, N_("drop some packets; TCP resends them later"), N_("A B PERCENT"), "bot broker 30%"),
     _command(_command_names(Heal), Heal.help, TappedProject.heal, _rest_argument(N_("A B"), optional=True)),
     _command(("faults", "falhas"), N_("list the active faults"), TappedProject.faults),
 )
@@ -312,10 +310,10 @@ COMMANDS = (
     ),
     _command(
         ("election", "eleicao", *COORDINATOR_WORDS),
-        N_("list the announcements of a coordinator"),
+        N_("list coordinator announcements"),
         TappedProject.election,
     ),
-    _command(("findings", "achados"), N_("list what stands out"), TappedProject.findings),
+    _command(("findings", "achados"), N_("list possible problems"), TappedProject.findings),
     _command(
         ("logs", "log"),
         N_("show what a container has printed"),
@@ -326,7 +324,7 @@ COMMANDS = (
     ),
     _command(
         ("messages", "mensagens", "trace"),
-        N_("show the last messages, decoded"),
+        N_("show recent messages, decoded"),
         TappedProject.messages,
         Argument("name", "role", N_("CONTAINER"), optional=True),
         _COUNT,
@@ -334,7 +332,7 @@ COMMANDS = (
     *FAULT_COMMANDS,
     _command(
         ("save", "salvar"),
-        N_("save the run: FILE.html for a report, else a journal"),
+        N_("save the run: FILE.html for a report, otherwise a journal"),
         TappedProject.write,
         _rest_argument(N_("FILE")),
         example="run.html",
@@ -342,7 +340,7 @@ COMMANDS = (
     _command(("page", "pagina"), N_("show the project in the browser"), TappedProject.page),
     _command(
         ("wait", "esperar"),
-        N_("let time pass, in a script"),
+        N_("wait (useful in scripts)"),
         TappedProject.wait,
         _rest_argument(N_("DURATION")),
         example="10s",

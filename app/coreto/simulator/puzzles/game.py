@@ -64,7 +64,7 @@ class PuzzleGame:
         if previous_board.harm:
             raise MoveError(_("This puzzle is solved. Undo a move, or start again."))
         if len(self.moves) >= MOVES_MAX:
-            raise MoveError(_("A puzzle allows {most} moves. Undo a move, or start again.", most=MOVES_MAX))
+            raise MoveError(_("A puzzle is limited to {most} moves. Undo a move, or start again.", most=MOVES_MAX))
         if move not in previous_board.moves:
             raise MoveError(_("The move `{move}` is not possible now.", move=excerpt(move)))
         self._stage.notes.clear()

@@ -349,7 +349,7 @@ class ScenarioRun:
                     for channel in self._scenario.workload.channels
                 }
             except ClientError as error:
-                self.evidence.slow.append(_("The history of {name} could not be read: {error}", name=name, error=error))
+                self.evidence.slow.append(_("Could not read {name}'s history: {error}", name=name, error=error))
 
     def _observe_subscribers(self) -> None:
         """Wait until each listener has the last acknowledged message of each topic, and record what it has received."""

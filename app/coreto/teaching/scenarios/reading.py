@@ -136,7 +136,7 @@ def _setting_mistakes(scenario: Scenario) -> Iterator[Difference]:
     if scenario.cluster.processes and scenario.cluster.settings:
         yield (
             ("cluster", "settings"),
-            _("with `processes = true`, the programs of the cluster always have the default settings"),
+            _("with `processes = true`, the cluster's programs always use the default settings"),
         )
     settings_fields = {field.name: field for field in msgspec.structs.fields(Settings)}
     for name, value in scenario.cluster.settings.items():
@@ -163,7 +163,7 @@ def _channel_mistakes(scenario: Scenario) -> Iterator[Difference]:
     for number, channel in enumerate(work.listened):
         if channel not in work.channels:
             description = _(
-                "no client writes in the channel {channel}: {near}",
+                "no client writes to the channel {channel}: {near}",
                 channel=channel,
                 near=suggestion_for(channel, work.channels),
             )

@@ -121,7 +121,7 @@ def lamport_values_increase(evidence: Evidence) -> Iterator[Finding]:
     """Within a channel, Lamport values always increase (Lamport 1978: if a happened before b, then C(a) < C(b))."""
     for histories in evidence.histories.values():
         for rows in histories.values():
-            sentence = N_("The message '{text}' comes after '{before}', but its Lamport value is not greater.")
+            sentence = N_("The message '{text}' comes after '{before}', but its Lamport timestamp is not greater.")
             yield from _not_increasing(rows, lambda row: row.clock, sentence)
 
 
@@ -386,8 +386,8 @@ MEANINGS = {
     "stored": N_("every acknowledged message is stored on every server"),
     "once": N_("each message is stored once"),
     "refused": N_("refused messages are not stored"),
-    "numbered": N_("messages are numbered without gaps, in the order of the log"),
-    "stamped": N_("Lamport values increase in every channel"),
+    "numbered": N_("messages are numbered without gaps, in log order"),
+    "stamped": N_("Lamport timestamps increase in every channel"),
     "same": N_("all servers have the same message history"),
     "logs": N_("the logs on the disks are identical and in order"),
     "real_time": N_("messages sent later come later in the log"),
@@ -396,7 +396,7 @@ MEANINGS = {
     "caught_up": N_("every server has caught up with the log"),
     "progress": N_("at the end, every writer is getting acknowledgements again"),
     "monitored": N_("the monitor found no violations"),
-    "wall_clock": N_("in every channel, the times of the messages never go backwards"),
+    "wall_clock": N_("in every channel, message times never go backwards"),
     "bare_whole": N_("an ordinary SUB socket receives every message"),
     "bare_exact": N_("an ordinary SUB socket receives only the topics that it subscribed to"),
     "steps": N_("every step finished in time"),
@@ -508,7 +508,7 @@ def _clock_findings(evidence: Evidence, within: float) -> Iterator[Finding]:
     if pair is not None:
         name, other_name, seconds = pair
         description = _(
-            "The clock of {one} is {seconds} s ahead of the clock of {other}; at most {within} s are allowed.",
+            "{one}'s clock is {seconds} s ahead of {other}'s; the limit is {within} s.",
             one=name,
             other=other_name,
             seconds=f"{seconds:.3f}",

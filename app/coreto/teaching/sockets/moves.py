@@ -67,10 +67,11 @@ def read_moves(lines: Iterable[tuple[int, str]]) -> list[Move]:
     for number, line in lines:
         moves.append(_move(number, line))
         if len(moves) > MOVES_MAX:
-            raise UnreadableError(_("a sandbox has at most {limit} moves", limit=MOVES_MAX), number)
+            raise UnreadableError(_("a sandbox can have at most {limit} moves", limit=MOVES_MAX), number)
         if moves[-1].experiment != moves[0].experiment or len({move.target for move in moves} - {""}) > 1:
             reason = _(
-                "a sandbox has only one of these: requests to s1, requests to the broker, publications, the reference"
+                "a sandbox can use only one of these: requests to s1, requests to the broker, publications, the "
+                "reference"
             )
             raise UnreadableError(reason, number)
     return moves
@@ -82,8 +83,8 @@ def _move(number: int, line: str) -> Move:
     match = re.fullmatch(form[1], rest, re.IGNORECASE | re.ASCII) if form else None
     if match is None:
         reason = _(
-            "a move is like `request ana s1 hi`, `reply s1`, `subscribe ana lab` or `publish s1 lab hi`, with a text "
-            "of up to {limit} characters; `coreto guide lesson-format` has more",
+            "a move must look like `request ana s1 hi`, `reply s1`, `subscribe ana lab` or `publish s1 lab hi`, with "
+            "up to {limit} characters of text; `coreto guide lesson-format` lists more",
             limit=TEXT_CHARACTERS_MAX,
         )
         raise UnreadableError(reason, number)

@@ -174,7 +174,7 @@ class _Tour:
         self._say(_(ELECTED))
         self._run_steps(run, 2)
         self._say(_(BACK, name=run.names["first"]))
-        self._begin_chapter(_("A clock that lies"))
+        self._begin_chapter(_("A clock goes wrong"))
         self._say(_(LYING, name=run.names["second"]))
         self._run_steps(run, 1)
         self._narrator.show(clock_lines(stage.clocks()))
@@ -268,14 +268,14 @@ TALKING = N_(
     "what a subscriber receives:"
 )
 ORDER = N_(
-    "Look at the numbers. Seq counts the messages of a channel without gaps, so a client notices when one is "
-    "missing. The entry is the position in the log, which is the same on all servers. The Lamport value of a message "
-    "is always greater than that of the messages that caused it: it shows what came before what, without reading any "
+    "Look at the numbers. Seq counts the messages of a channel without gaps, so a client notices when one is missing. "
+    "The entry is the position in the log, which is the same on all servers. The Lamport timestamp of a message is "
+    "always greater than that of the messages that caused it: it shows what came before what, without reading any "
     "clock."
 )
 KILLING = N_(
-    "Now two people write without a pause, twenty messages a second each. Meanwhile the coordinator, {coordinator}, "
-    "is killed, as in a power cut. Watch what the others do, in milliseconds since the kill:"
+    "Now two people write nonstop, twenty messages a second each. Meanwhile the coordinator, {coordinator}, is "
+    "killed, as in a power cut. Watch what the others do, in milliseconds since the kill:"
 )
 ELECTED = N_(
     "The other servers suspected that the coordinator was down, and asked each other whether any of them still "
@@ -284,23 +284,23 @@ ELECTED = N_(
     "the same id, so none was stored twice."
 )
 BACK = N_(
-    "{name} has been started again. It copied the missing entries from the others and follows the new coordinator; "
+    "{name} has been restarted. It copied the missing entries from the others and is following the new coordinator; "
     "later it may become coordinator again."
 )
 LYING = N_(
-    "Now the clocks. The clock of {name} jumps ahead by five seconds. Nothing breaks, because no decision "
-    "depends on it; but messages would show a wrong time. Compared with this machine, the clocks are now:"
+    "Now the clocks. {name}'s clock jumps ahead by five seconds. Nothing breaks, because no decision depends on it, "
+    "but messages would show the wrong time. Compared with this machine, the clocks are now:"
 )
 CORRECTED = N_(
     "The coordinator compared all clocks with the Berkeley algorithm of 1989: it allowed for half of each round "
     "trip, left the wrong clock out of the average, and sent each server its own correction. The clocks agree again:"
 )
 AVERAGED = N_(
-    "The coordinator compared all clocks with the Berkeley algorithm of 1989. This time a right clock answered too "
-    "late to be read, so no majority showed which clock was wrong, and that one counted for the average. The clocks "
-    "agree again, but on a wrong time:"
+    "The coordinator compared all clocks with the Berkeley algorithm of 1989. This time a correct clock replied too "
+    "late, so there was no majority to identify the outlier, and it was included in the average. The clocks agree "
+    "again, but on the wrong time:"
 )
-APART = N_("The coordinator has not yet brought the clocks together, perhaps because this machine is busy:")
+APART = N_("The coordinator has not synchronized the clocks yet, perhaps because this machine is busy:")
 COUNTED = N_(
     "Was anything lost? We do not rely on what the servers say about themselves. We compare the acknowledgements that "
     "the writers received with the data on every server, the messages that a subscriber received, and the files on the "

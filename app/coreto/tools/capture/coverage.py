@@ -16,7 +16,7 @@ EXAMINED = {
     "replies": N_("replies"),
     "subscriptions": N_("subscriptions"),
     "publications": N_("publications"),
-    "stamps": N_("Lamport values"),
+    "stamps": N_("Lamport timestamps"),
     "heartbeats": N_("heartbeats"),
     "announcements": N_("announcements"),
 }
@@ -50,8 +50,8 @@ def describe_unexamined(
     if stuck_requests:
         sentences.append(
             _(
-                "The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
-                "where they got stuck.",
+                "The capture ends with {host} waiting for {peer} to reply to “{kind}”. If the programs kept running, "
+                "this is where they got stuck.",
                 host=stuck_requests[0].author.name,
                 peer=stuck_requests[0].receiver.name,
                 kind=stuck_requests[0].kind or stuck_requests[0].id,
@@ -61,7 +61,8 @@ def describe_unexamined(
         known_host = hosts.by_address(address)
         sentences.append(
             _(
-                "Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
+                "Port {port} on {peer} is refusing connections when the capture ends. The program may just be slow to "
+                "start.",
                 port=port,
                 peer=known_host.name if known_host else address,
             )
@@ -70,7 +71,7 @@ def describe_unexamined(
     if idle_names and hosts.is_live:
         sentences.append(
             _(
-                "No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
+                "No ZeroMQ connections were seen for these containers: {names}. Inside a container, localhost is the "
                 "container itself.",
                 names=_list_names(idle_names),
             )
@@ -80,15 +81,17 @@ def describe_unexamined(
     if now - began < REFUSED_SECONDS:
         sentences.append(
             _(
-                "The traffic lasts less than {count} s, and several mistakes take that long to show.",
+                "There is less than {count} s of traffic, and some mistakes take that long to show up.",
                 count=int(REFUSED_SECONDS),
             )
         )
     if watchers.connecting.one_sided_count:
-        sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
+        sentences.append(
+            _("Some connections were captured in only one direction, so missing replies cannot be detected on them.")
+        )
     sentences += [*_describe_undecided_losses(watchers), *_describe_limits(hosts)]
     if absent_labels := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
-        sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent_labels)))
+        sentences.append(_("Not recognised in the traffic: {things}.", things=", ".join(absent_labels)))
     return sentences
 
 
@@ -96,28 +99,28 @@ def _describe_undecided_losses(watchers: Watchers) -> Iterator[str]:
     """Yield a sentence for each sign of a lost message that also has a harmless explanation."""
     for host, topic in list(watchers.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
         yield _(
-            "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "
+            "{host} subscribed to “{topic}” but received nothing. Either nothing was published for it, or the "
             "publisher's socket dropped messages that do not begin with that topic.",
             host=host.name,
             topic=topic,
         )
     for host, bare_topics in list(watchers.publishing.signals.items())[:NAMES_SHOWN]:
         yield _(
-            "{host} published the topic “{topic}” without a body. That is right for a signal. If a body followed as "
-            "a second message, the socket dropped it.",
+            "{host} published the topic “{topic}” without a body. That is fine for a signal, but if the body followed "
+            "as a second message, the socket dropped it.",
             host=host.name,
             topic=bare_topics.topic,
         )
     for host, missing_numbers in list(watchers.publishing.gaps.items())[:NAMES_SHOWN]:
         yield _(
-            "The publications that {host} received skip {count} numbers. Either these went to other topics, or a full "
-            "queue dropped them.",
+            "The publications that {host} received skip {count} sequence numbers. Either those messages went to other "
+            "topics, or a full queue dropped them.",
             host=host.name,
             count=missing_numbers.count,
         )
     for host in watchers.requesting.mute_routers()[:NAMES_SHOWN]:
         yield _(
-            "{host} received messages and sent none. If it did answer, its ROUTER socket dropped the reply: the first "
+            "{host} received messages but sent none. If it did reply, its ROUTER socket dropped the reply: the first "
             "frame must be the routing id that came with the request.",
             host=host.name,
         )
@@ -127,19 +130,19 @@ def _describe_limits(hosts: Hosts) -> Iterator[str]:
     """Yield what limits this capture: it shows only one host's traffic, began late, or has shared addresses."""
     if hosts.vantage is not None:
         yield _(
-            "Every connection has {host} at one end. What the others say to each other is not in this capture.",
+            "Every connection has {host} at one end. Traffic between the other hosts is not in this capture.",
             host=hosts.vantage.name,
         )
     if hosts.layout.late:
         yield _(
-            "Connections that are older than the capture: {count}. Their socket types (≈) are inferred, and their "
-            "subscriptions are unknown. Idle ones are not seen at all.",
+            "Connections opened before the capture started: {count}. Their socket types (≈) are inferred, and their "
+            "subscriptions are unknown. Idle ones don't show up at all.",
             count=len(hosts.layout.late) // 2,
         )
     if any(host.addresses for host in hosts.all):
-        yield _("Programs share an address, so it is inferred which sockets belong together.")
+        yield _("Some programs share an address, so Coreto inferred which sockets belong together.")
     if unjoined_names := [host.name for host in hosts.all if host.reason == "unjoined"]:
-        yield _("Nothing shows to which program these sockets belong: {names}.", names=_list_names(unjoined_names))
+        yield _("These sockets could not be matched to a program: {names}.", names=_list_names(unjoined_names))
 
 
 def _list_names(names: list[str]) -> str:

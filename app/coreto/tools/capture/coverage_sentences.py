@@ -11,8 +11,8 @@ def describe_no_finding(summary: Summary) -> str:
     if not summary.messages and summary.examined.get("connections"):
         return _("ZeroMQ sockets are connected, but no message crossed the network.")
     if not summary.messages:
-        return _("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets)
-    return _("Nothing stands out in what was examined.")
+        return _("No ZeroMQ messages were found. Packets read: {count}.", count=summary.packets)
+    return _("No problems were found in the traffic examined.")
 
 
 def describe_examined(summary: Summary) -> list[str]:

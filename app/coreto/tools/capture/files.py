@@ -135,7 +135,7 @@ def read_protos(locations: Iterable[Path]) -> Schema:
             except SchemaError as error:
                 schema.problems.append(
                     _(
-                        "Line {number} of {file} is not valid Protobuf; the fields after it keep their numbers.",
+                        "Line {number} of {file} is not valid Protobuf; the fields after it are shown by number.",
                         number=error.line,
                         file=path,
                     )
@@ -227,12 +227,11 @@ def _refuse_other_files(path: Path, first_bytes: bytes) -> None:
     if not first_bytes:
         raise CaptureError(_("The capture {file} is empty.", file=path))
     if first_bytes.lstrip().startswith(b'{"journal"'):
-        raise CaptureError(_("{file} is a journal, not a capture: see it with `coreto open`.", file=path))
+        raise CaptureError(_("{file} is a journal, not a capture: view it with `coreto open`.", file=path))
     if not begins_capture(first_bytes):
         raise CaptureError(
             _(
-                "{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with "
-                "tcpdump -w FILE.",
+                "{file} is not a pcap or pcapng capture: save one with Wireshark, or with tcpdump -w FILE.",
                 file=path,
             )
         )

@@ -16,15 +16,15 @@ UNREAD = {
     ),
     "gap": N_("Connections with packets missing from the capture, read only up to the gap: {count}."),
     "unfinished": N_("Connections that end in the middle of a message: {count}."),
-    "oversized": N_("Connections read only up to a frame that claims more than a gigabyte: {count}."),
-    "malformed": N_("Connections read only up to bytes that break the rules of ZeroMQ: {count}."),
-    "encrypted": N_("Connections that are encrypted (CURVE or GSSAPI), and cannot be read: {count}."),
-    "old": N_("Connections of a ZeroMQ older than version 4, which cannot be read: {count}."),
-    "other": N_("Connections that are not ZeroMQ: {count}."),
-    "crowded": N_("Connections that were given up, because too many were open at once: {count}."),
-    "shortened": N_("Packets of which only the beginning was captured: {count}. Capture with tcpdump -s 0."),
-    "fragment": N_("Packets that are IP fragments, and were not read: {count}."),
-    "link": N_("Packets from a kind of network that cannot be read, such as raw Wi-Fi or USB: {count}."),
+    "oversized": N_("Connections read only up to a frame that claims to be over a gigabyte: {count}."),
+    "malformed": N_("Connections read only up to a ZeroMQ protocol error: {count}."),
+    "encrypted": N_("Encrypted connections (CURVE or GSSAPI), which cannot be read: {count}."),
+    "old": N_("Connections that use a ZeroMQ version older than 4 and cannot be read: {count}."),
+    "other": N_("Non-ZeroMQ connections: {count}."),
+    "crowded": N_("Connections no longer tracked because too many were open at once: {count}."),
+    "shortened": N_("Truncated packets: {count}. Capture with tcpdump -s 0."),
+    "fragment": N_("IP fragments, which were not read: {count}."),
+    "link": N_("Packets with an unsupported link type, such as raw Wi-Fi or USB: {count}."),
 }
 """For each reason why connections or packets could not be read, the sentence that reports their number."""
 
@@ -95,11 +95,13 @@ def describe_unread(unread: Counter[str]) -> list[str]:
 def describe_capture_error(packets: PacketReader) -> str:
     """Return why a stream was not read to its end."""
     if packets.error == "no_capture":
-        return _("This is not a capture in the format pcap or pcapng.")
+        return _("This is not a pcap or pcapng capture.")
     if packets.error == "cut_off":
-        return _("The capture is cut off after packet {count}; everything before is shown.", count=packets.count)
+        return _(
+            "The capture is truncated after packet {count}; everything up to that point is shown.", count=packets.count
+        )
     return _(
-        "The capture is damaged after packet {count} (byte {place}); everything before is shown.",
+        "The capture is damaged after packet {count} (byte {place}); everything up to that point is shown.",
         count=packets.count,
         place=packets.bytes_read,
     )

@@ -387,12 +387,12 @@ class Tap:
             unread = unread - Counter(unfinished=unread["unfinished"])
         problems += [*describe_unread(unread), *self._formats.problems(), *self._problems]
         if self._findings.left_out:
-            problems.append(_("Further findings that are not listed: {count}.", count=len(self._findings.left_out)))
+            problems.append(_("Additional findings not shown: {count}.", count=len(self._findings.left_out)))
         for earlier, later in self._watchers.coordinators.undecided():
             problems.append(
                 _(
                     "{earlier} announced itself as coordinator, and then {later} did. The traffic does not show "
-                    "whether {earlier} gave way.",
+                    "whether {earlier} stepped down.",
                     earlier=earlier,
                     later=later,
                 )

@@ -93,7 +93,7 @@ def build_jobs(plan: RunPlan, traits: EngineTraits, folder: Path) -> list[BuildJ
         TopologicalSorter({job.image: job.base_images for job in jobs}).prepare()
     except CycleError as error:
         names = ", ".join(sorted({first_service[image] for image in error.args[1]}))
-        raise ComposeError(_("The images of {names} are built from each other.", names=names)) from None
+        raise ComposeError(_("The images for {names} have a circular build dependency.", names=names)) from None
     return jobs
 
 
@@ -150,6 +150,6 @@ def _newer_options(
             shutil.copyfile(plan.secret_file(secret["source"]), job_folder / f"secret-{number}")
         except OSError:
             file = Path(os.path.relpath(plan.secret_file(secret["source"]), plan.copy)).as_posix()
-            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=file)) from None
+            raise ComposeError(_("{name} cannot be built: {file} does not exist.", name=service, file=file)) from None
         target = secret.get("target", "").removeprefix("/run/secrets/")
         yield f"--secret=id={target or secret['source']},src=secret-{number}"

@@ -92,7 +92,7 @@ def build(
                 job = next(iter(running))
                 names = ", ".join(job.services)
                 sentence = _(
-                    "The image of {names} was not ready after {seconds} s.", names=names, seconds=round(seconds)
+                    "The image for {names} was not ready after {seconds} s.", names=names, seconds=round(seconds)
                 )
                 raise BuildError(sentence, job.services, outputs[job].explanation())
             try:
@@ -105,7 +105,7 @@ def build(
             # The output has ended. An exit status other than 0 is a failure.
             elif running.pop(job).wait():
                 report(BuildProgress(job.services, "failed", "", done, len(jobs)))
-                sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))
+                sentence = _("The image for {names} could not be built or downloaded.", names=", ".join(job.services))
                 raise BuildError(sentence, job.services, outputs[job].explanation())
             else:
                 done += 1

@@ -46,7 +46,7 @@ def read_dockerfile(service: str, build: Mapping[str, Any], folder: Path) -> tup
         file = next((path for path in files if os.path.isfile(path) and path.stat().st_size <= BYTES_MAX), None)  # noqa: PTH113 -- it raises no error
         if file is None:
             relative_path = Path(os.path.relpath(files[0], folder)).as_posix()
-            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=relative_path))
+            raise ComposeError(_("{name} cannot be built: {file} does not exist.", name=service, file=relative_path))
         raw = file.read_bytes()
         encoding = encoding_of(raw)
         text = raw.decode(encoding, "surrogateescape" if encoding.startswith("utf-8") else "replace")

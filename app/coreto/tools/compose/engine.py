@@ -31,9 +31,10 @@ LINES_SHOWN = 15
 _WINDOWS_VARIABLES = ("SYSTEMROOT", "PROGRAMDATA", "PROGRAMFILES")
 """Docker's client finds its plugins through these variables."""
 _CLIENT_VARIABLES = re.compile(
-    r"(DOCKER|CONTAINERS?|PODMAN|XDG|SSL_CERT|WSL)_\w+|(HTTPS?|ALL|NO)_PROXY|PATH|PATHEXT|HOME|USER|LOGNAME|TMPDIR|TE?MP"
-    r"|SSH_AUTH_SOCK|DBUS_SESSION_BUS_ADDRESS|DISPLAY|GNUPGHOME|PASSWORD_STORE_DIR|REGISTRY_AUTH_FILE|BUILDX_CONFIG|WSLENV"
-    r"|USER(PROFILE|NAME)|HOME(DRIVE|PATH)|(LOCAL)?APPDATA|SYSTEM(ROOT|DRIVE)|WINDIR|COMSPEC|PROGRAM(DATA|FILES|W6432)",
+    (
+        ""
+        "(DOCKER|CONTAINERS?|PODMAN|XDG|SSL_CERT|WSL)_\\w+|(HTTPS?|ALL|NO)_PROXY|PATH|PATHEXT|HOME|USER|LOGNAME|TMPDIR|TE?MP|SSH_AUTH_SOCK|DBUS_SESSION_BUS_ADDRESS|DISPLAY|GNUPGHOME|PASSWORD_STORE_DIR|REGISTRY_AUTH_FILE|BUILDX_CONFIG|WSLENV|USER(PROFILE|NAME)|HOME(DRIVE|PATH)|(LOCAL)?APPDATA|SYSTEM(ROOT|DRIVE)|WINDIR|COMSPEC|PROGRAM(DATA|FILES|W6432)"
+    ),
     re.IGNORECASE,
 )
 """The only variables that a client gets: they find the engine, the user's settings and logins, and the internet."""
@@ -168,12 +169,14 @@ class Engine:
             )
         except ComposeError as error:
             if Path(self._program).stem == "podman" or any("podman" in line.lower() for line in error.lines):
-                sentence = _("Podman does not answer: start it with `podman machine start`, or see `podman info`.")
+                sentence = _("Podman is not responding: start it with `podman machine start`, or see `podman info`.")
                 raise EngineError("stopped", sentence) from None
             if any("permission denied" in line.lower() or "access is denied" in line.lower() for line in error.lines):
-                sentence = _("You may not use Docker: ask to be added to the group docker, and log in again.")
+                sentence = _(
+                    "You don't have permission to use Docker: ask to be added to the docker group, then log in again."
+                )
                 raise EngineError("permission", sentence) from None
-            sentence = _("Docker is installed, but not running: start Docker Desktop, or the service docker.")
+            sentence = _("Docker is installed, but not running: start Docker Desktop or the docker service.")
             raise EngineError("stopped", sentence) from None
         if self.traits.system == "windows":
             raise EngineError("windows", _("Docker is set to Windows containers: switch it to Linux containers."))
@@ -195,7 +198,7 @@ class Engine:
         with contextlib.suppress(ComposeError):
             version = self.run("version", "--short", program=self._compose) if self._compose else ""
         if not version or version.startswith("1."):
-            sentence = _("Podman needs docker-compose, version 2 or newer. podman-compose cannot take its place.")
+            sentence = _("Podman needs docker-compose, version 2 or newer. podman-compose is not supported.")
             raise EngineError("no_compose", sentence)
         try:
             self.run("compose", "ls", seconds=PROBE_SECONDS)

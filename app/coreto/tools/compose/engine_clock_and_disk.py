@@ -123,8 +123,8 @@ class Gauges:
                         is_full = True
                         self._stop(
                             _(
-                                "The project was stopped, because the disk is filling up: {free} MiB are left. "
-                                "Look for a program that writes without end, or make room.",
+                                "The project was stopped because the disk is filling up: {free} MiB left. Look for a "
+                                "program that never stops writing, or free up some space.",
                                 free=free >> 20,
                             )
                         )

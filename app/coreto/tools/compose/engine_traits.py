@@ -51,11 +51,11 @@ class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
         if not self.can_pause:
             yield Limitation(_("{engine} cannot pause containers, so /pause does not work.", engine=self.name), cgroups)
         if not self.checks_health:
-            yield Limitation(_("Podman runs no health checks here, so no container waits for one."), cgroups)
+            yield Limitation(_("Podman does not run health checks here, so containers won't wait for them."), cgroups)
         numbers = tuple(map(int, re.findall("[0-9]+", self.version)[:2]))
         if self.is_rootless and not self.is_podman and numbers >= _DETACHED_FROM:
             yield Limitation(
-                _("By default, this rootless Docker lets nobody capture the traffic of containers."),
+                _("By default, this rootless Docker does not allow capturing container traffic."),
                 _("Start it with DOCKERD_ROOTLESS_ROOTLESSKIT_DETACH_NETNS=false."),
             )
 
@@ -63,14 +63,16 @@ class EngineTraits(msgspec.Struct, frozen=True, kw_only=True):
         if self.builder != "classic":
             return None
         if self.is_podman:
-            description = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
+            description = _(
+                "When used through the Docker client, Podman builds without `secrets` and `additional_contexts`."
+            )
             return Limitation(
-                description, _("To have them, let the command `docker` be Podman's own (package podman-docker).")
+                description, _("To use them, install Podman's own `docker` command (package podman-docker).")
             )
         description = _(
-            "Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work."
+            "Docker is building without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work."
         )
-        return Limitation(description, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
+        return Limitation(description, _("Install the buildx plugin, and do not set DOCKER_BUILDKIT=0."))
 
 
 def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> EngineTraits:

@@ -107,7 +107,7 @@ def choose(files: Sequence[Path], folder: Path, part: int | None) -> ChosenFile:
 
     chosen_file = max(sorted(files, key=lambda file: natural_sort_key(file.name), reverse=True), key=order)
     other_names = name_list([file.as_posix() for file in files if file != chosen_file])
-    note = _("{file} was used, and not {others}.", file=printable(chosen_file.as_posix(), 100), others=other_names)
+    note = _("{file} was used rather than {others}.", file=printable(chosen_file.as_posix(), 100), others=other_names)
     return ChosenFile(chosen_file, note if other_names else "")
 
 
@@ -195,7 +195,7 @@ def copy_project(folder: Path, copy: Path) -> None:
         copy_tree(folder, copy, handles_entry, BYTES_MAX)
     except TooLargeError:
         sentence = _(
-            "The folder is too large to be copied: it may have {files} files and {size} GiB.",
+            "The folder is too large to copy: the limit is {files} files and {size} GiB.",
             files=FILES_MAX,
             size=BYTES_MAX >> 30,
         )
@@ -228,7 +228,7 @@ def _copy_link(link: Path, target: Path, folder: Path) -> bool:
     end = Path(os.path.realpath(link))
     if not end.is_relative_to(folder):
         name = link.relative_to(folder).as_posix()
-        raise RefusedError([_("The link {name} leads outside the project's folder.", name=name)])
+        raise RefusedError([_("The link {name} points outside the project folder.", name=name)])
     try:
         target.symlink_to(os.path.relpath(end, link.parent), end.is_dir())
     except OSError:
@@ -247,7 +247,8 @@ def _unreadable(error: OSError) -> ComposeError:
     if isinstance(error, PermissionError):
         return ComposeError(
             _(
-                "You may not read {file}. If a container wrote it in an earlier run, delete it or make it yours.",
+                "You don't have permission to read {file}. If a container created it in an earlier run, delete it or "
+                "take ownership of it.",
                 file=error.filename,
             )
         )

@@ -64,7 +64,7 @@ class Throttle:
         self._held_count = 0
         self._last_lines.clear()
         if left_out:
-            note = _("[Coreto] {count} more lines of this second were left out.", count=left_out)
+            note = _("[Coreto] {count} more lines printed in the same second were omitted.", count=left_out)
             _text, first_moment = lines[0]
             lines.insert(0, (note, first_moment))
         return lines

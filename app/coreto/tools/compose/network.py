@@ -147,7 +147,7 @@ class Networks:
         try:
             self._engine.run("exec", name, "sh", "-c", _AWAIT_TABLE, table)
         except ComposeError:
-            sentence = _("Podman cannot keep the project away from this machine: use it without root, or use Docker.")
+            sentence = _("Podman cannot isolate the project from this machine: run it rootless, or use Docker.")
             raise ComposeError(sentence) from None
 
     def _accept(self, listening: socket.socket, target: str) -> None:

@@ -110,7 +110,7 @@ class RunPlan:
         total = sum(map(_replicas, self.services.values()))
         if not 0 < total <= CONTAINERS_MAX:
             sentence = _(
-                "The project has {count} containers; Coreto runs from 1 to {limit}.", count=total, limit=CONTAINERS_MAX
+                "The project has {count} containers; Coreto supports 1 to {limit}.", count=total, limit=CONTAINERS_MAX
             )
             raise ComposeError(sentence)
         for service, settings in self.services.items():
@@ -120,7 +120,7 @@ class RunPlan:
     def add(self, service: str) -> Container:
         """Plan one more replica of a service."""
         if service not in self.services:
-            raise ComposeError(_("The project has no service {name}.", name=service))
+            raise ComposeError(_("The project has no service named {name}.", name=service))
         if len(self.containers) >= CONTAINERS_MAX + JOINED_MAX:
             raise ComposeError(_("No more containers can be added."))
         settings = self.services[service]
@@ -177,7 +177,7 @@ class RunPlan:
 
     def image_of(self, service: str) -> str:
         if service not in self._images:
-            raise ComposeError(_("The project has no service {name}.", name=service))
+            raise ComposeError(_("The project has no service named {name}.", name=service))
         return self._images[service]
 
     def original_image(self, service: str) -> str:
@@ -340,7 +340,7 @@ class RunPlan:
         """Replace the service in `service` or `service:ro` by its first container."""
         service, colon, mode = reference.partition(":")
         if not self._names_of(service):
-            raise ComposeError(_("The project has no service {name}.", name=service))
+            raise ComposeError(_("The project has no service named {name}.", name=service))
         return self._names_of(service)[0] + colon + mode
 
 

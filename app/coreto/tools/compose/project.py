@@ -65,7 +65,7 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
     with checked_references(files, copy, fill):
         model = _config(engine, options, file.parent, copy)
     if not model.get("services"):
-        raise ComposeError(_("The compose file starts no service. If its services have profiles, add --profile."))
+        raise ComposeError(_("The compose file does not start any services. If they use profiles, add --profile."))
     check_settings(model, copy)
     return model
 

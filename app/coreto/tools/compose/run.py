@@ -89,7 +89,7 @@ class ProjectRun:
         """Remove what dead runs have left, copy the project and read it; raise `RefusedError` if it is not safe."""
         file = Path(os.path.realpath(self._origin / (self._file or find_compose_file(self._origin).file)))
         if not (is_inside(file, self._origin) and file.is_file()):
-            raise ComposeError(_("There is no file {file} in {folder}.", file=self._file or file, folder=self._origin))
+            raise ComposeError(_("{file} was not found in {folder}.", file=self._file or file, folder=self._origin))
         with ExitStack() as exits:
             self._workspace = Workspace.open(self._engine)
             exits.callback(self._workspace.remove)
@@ -280,7 +280,9 @@ class ProjectRun:
                 self.state(fault.source)
                 self.state(fault.target)
                 if fault.kind or not isinstance(fault, Partition | Drop):
-                    raise ComposeError(_("Between containers, only /partition and /drop work, and without --kind."))
+                    raise ComposeError(
+                        _("Only /partition and /drop work between containers, and --kind is not supported.")
+                    )
                 links[fault.source, fault.target, fault.code()] = fault
             self._apply_link_faults({link: fault for link, fault in links.items() if not fault.is_undo})
 
@@ -343,15 +345,15 @@ class ProjectRun:
                 self._engine.run(*start, helper.IMAGE, "test", "-d", f"/copy/{self.folder.name}")
         except ComposeError as error:
             sentence = _(
-                "The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
-                "folder with it, and use an engine on this computer.",
+                "The container engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
+                "folder with the engine, and make sure the engine runs on this computer.",
                 folder=self._workspace.path.parent,
             )
             raise ComposeError(sentence, error.lines) from None
         try:
             self._firewalls.try_out()
         except ComposeError:
-            warn(_("The engine's kernel has no nftables, so /partition and /drop do not work."))
+            warn(_("The container engine's kernel lacks nftables, so /partition and /drop do not work."))
 
     def _compose(self, file: str, text: str) -> tuple[str, ...]:
         """Write a compose file, and return the arguments that use it."""
@@ -379,7 +381,7 @@ class ProjectRun:
         if self.end_reason:  # some may have started after the others were stopped
             self._kill_all()
         if problem:
-            raise ComposeError(_("Not every container has started. {reason}", reason=problem))
+            raise ComposeError(_("Some containers did not start. {reason}", reason=problem))
 
     def _require_running(self, name: str) -> None:
         if self.state(name) not in ("running", "paused"):
@@ -450,7 +452,7 @@ class ProjectRun:
 
     def _time_is_up(self) -> None:
         limit = write_duration(self._limits.run_seconds)
-        self._stop_all(_("The project was stopped, because it has run for {time}.", time=limit))
+        self._stop_all(_("The project was stopped because it had been running for {time}.", time=limit))
 
     def _stop_all(self, reason: str) -> None:
         self.end_reason = self.end_reason or reason

@@ -62,7 +62,7 @@ class RefusedError(ComposeError):
     """Raised if a project asks for something that could harm this machine; `sentences` name each such setting."""
 
     def __init__(self, sentences: Sequence[str]) -> None:
-        start = _("The project was not started, because it could reach beyond its containers.")
+        start = _("The project was not started because it would have access outside its containers.")
         super().__init__("\n".join([start, *sentences]))
         self.sentences = list(sentences)
 
@@ -172,7 +172,7 @@ def _outside(name: str, setting: str, path: Path, folder: Path) -> str:
     is_near = path.is_absolute() and path.is_relative_to(folder.parent)
     shown_path = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
     return _(
-        "{name}: `{setting}` leads outside the project's folder, to {path}.",
+        "{name}: `{setting}` points outside the project folder, to {path}.",
         name=name,
         setting=setting,
         path=shown_path,

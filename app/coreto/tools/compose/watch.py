@@ -236,10 +236,10 @@ class ProjectWatch:
         self._end_stamps[name] = state["FinishedAt"]
         self.addresses.pop(name, None)
         if errors and errors[-1] not in list(self.logs.get(name, ()))[-ERROR_LINES:]:
-            for text in (_("[Coreto] Its last lines on the error stream were:"), *errors):
+            for text in (_("[Coreto] Its last lines on stderr were:"), *errors):
                 self._on_line(name, text, moment)
         if state.get("OOMKilled"):
-            self._on_line(name, _("[Coreto] The container used more memory than it may."), moment)
+            self._on_line(name, _("[Coreto] The container exceeded its memory limit."), moment)
         self._observer.exited(name, state["ExitCode"], moment, killed=is_killed)
 
     # The threads that read.

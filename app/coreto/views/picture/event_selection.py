@@ -265,7 +265,7 @@ class _EventPicker:
         return event_ids
 
 
-_NO_ENTRY = N_("The journal has no messages about this. Was the cluster started with --journal?")
+_NO_ENTRY = N_("The journal contains no matching messages. Was the cluster started with --journal?")
 
 
 ENTRIES_MAX = 50
@@ -488,7 +488,7 @@ def _around_coordinator(events: Sequence[Event]) -> Window:
 def _around_announcement(events: Sequence[Event]) -> Window:
     changes = changes_of_coordinator(events)
     if not changes:
-        raise NothingToShowError(_("No announcement of a coordinator was seen."))
+        raise NothingToShowError(_("No coordinator announcement was seen."))
     caption = _("the announcement of {name}", name=changes[-1].coordinator)
     return Window(changes[-1].time - KILL_SECONDS, changes[-1].time + MARGIN_AFTER, caption)
 

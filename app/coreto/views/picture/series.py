@@ -89,7 +89,7 @@ class Series(msgspec.Struct, frozen=True, rename={"start_time": "begun"}):
 _TITLES = {
     "clocks": N_("Application clocks: difference from the machine's clock"),
     "lamport": N_("Lamport clocks"),
-    "latency": N_("Latency of requests, measured at the broker"),
+    "latency": N_("Request latency, measured at the broker"),
     "commits": N_("Entries committed and applied"),
     "log": N_("Position in the log"),
     "replies": N_("Time from a request to its reply"),
@@ -278,11 +278,11 @@ def _round_marks(event: ev.ClockRound, start_time: float, offset: float) -> Iter
     """Yield a mark for a Berkeley round, and one for each clock that it left out. `offset`: the coordinator's, in
     ms."""
     text = _("Berkeley round {number}", number=event.round)
-    round_text = text if event.agreed else _("{round}: no majority of the clocks agreed", round=text)
+    round_text = text if event.agreed else _("{round}: no majority of clocks agreed", round=text)
     yield PlotMark(event.time - start_time, round_text, event.agreed)
     for clock in event.clocks:
         if clock.left_out and clock.offset is not None:
-            sentence = _("{round}: the clock of {name} is left out", round=text, name=clock.name)
+            sentence = _("{round}: {name}'s clock is left out", round=text, name=clock.name)
             yield PlotMark(event.time - start_time, sentence, good=False, value=offset + clock.offset * 1000)
 
 

@@ -41,13 +41,13 @@ DOWN = "·"
 NETWORK_FAULT = "!"
 """Shown beside the time while a network fault is active."""
 MESSAGE_MEANINGS = {
-    "call": N_("asks whether the others still hear a coordinator (the pre-vote)"),
+    "call": N_("asks if the others still hear from a coordinator (pre-vote)"),
     "call_answer": N_("the answer to that question"),
     "prepare": N_("a candidate asks for a vote"),
     "promise": N_("a vote for the candidate"),
     "refuse": N_("a refused vote"),
-    "announcement": N_("the winner tells all subscribers"),
-    "append": N_("the coordinator sends entries of the log"),
+    "announcement": N_("the winner notifies subscribers"),
+    "append": N_("the coordinator sends log entries"),
     "ack": N_("the entries are on the sender's disk"),
 }
 

@@ -137,7 +137,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
     servers["lab2"].wait_said("If it is lost")
-    chat, take_over, _guide = advised(servers["lab2"].errors(), "If it is lost, the teacher runs")
+    chat, take_over, _guide = advised(servers["lab2"].errors(), "If it is lost, the teacher should run")
     wait_for_messages(lab.address("lab2"))
     shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
     assert "three" in shown.stdout, shown.stderr

@@ -145,7 +145,7 @@ def test_machine_with_only_a_server_is_told_how_to_check_the_cluster(data, tmp_p
     assert lock.take()
     said = call("exec", "status", "--data", tmp_path).stderr
     lock.release()
-    (command,) = advised(said, "This machine runs only a server", HOST="127.0.0.1")
+    (command,) = advised(said, "This machine only runs one", HOST="127.0.0.1")
     with running(plan(data=data)) as cluster:
         base_port = cluster.info()["broker"].rpartition(":")[2]
         assert "coordinator" in call(*command, "--base-port", base_port).stdout
@@ -209,7 +209,7 @@ def test_backup_that_an_upgrade_names_has_the_messages_of_the_old_folder(tmp_pat
 def test_page_is_reached_by_the_commands_that_a_cluster_without_a_prompt_names(data, start, up, call):
     without = up(["up", "--no-page", "--data", data])
     refused = call("exec", "page", "--data", data)
-    (command,) = advised(refused.stdout + refused.stderr, "This cluster has no page")
+    (command,) = advised(refused.stdout + refused.stderr, "This cluster has no web interface")
     assert without.end() == 0
     cluster = start(*command, "--no-repl", "--data", data, "--base-port", without.base_port)
     cluster.wait_said("To get the address with its key")

@@ -24,7 +24,7 @@ def test_every_ok_counts_its_cases_and_names_what_it_left_out():
     assert [rule for rule, cause in causes.items() if not re.search(r"Cases examined: [1-9]", cause)] == []
     examined_in_full = [rule for rule, cause in causes.items() if "Not examined: " not in cause]
     assert examined_in_full == ["P1", "P9", "P13", "P21"]
-    assert "copies, which may carry the value of the original" in causes["P22"]
+    assert "replicated messages, which may carry the original's clock value" in causes["P22"]
 
 
 class BareAnswerToAnElection:
@@ -126,12 +126,12 @@ class ReadsTheChannelUnderAnotherName:
 @pytest.mark.parametrize(
     ("case", "rule", "result", "words"),
     [
-        (planted(StampsTheReplyFirst, 3), "P22", "differs", "leave in another order"),
+        (planted(StampsTheReplyFirst, 3), "P22", "differs", "are not sent in the order"),
         (planted(HeartbeatHasItsOwnCounter, 3), "P22", "no verdict", "the same counter"),
-        (planted(PrintsNoClock, 3), "P34", "differs", "lacks the logical clock"),
+        (planted(PrintsNoClock, 3), "P34", "differs", "is missing the logical clock"),
         (planted(KeepsOneChannel, 3), "P19", "differs", "messages to geral"),
         (planted(ReturnsAndAsksAFollower, 4)._replace(servers=3), "P30", "fragile", "server-3 asks server-1 for"),
-        (in_2025(planted(ReadsTheChannelUnderAnotherName, 1)), "P8", "no verdict", "requests for 'channel'"),
+        (in_2025(planted(ReadsTheChannelUnderAnotherName, 1)), "P8", "no verdict", "'channel' requests"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -174,7 +174,7 @@ def test_group_that_corrects_a_wrong_away_gets_a_question_and_no_points(is_in_pr
         judge(msgspec.structs.replace(record, corrections=hidden)) if is_in_project else judge(record, group=hidden)
     )
     verdict = next(one for one in report.verdicts if one.rule == "P10")
-    assert (verdict.result, "The group has corrected" in verdict.cause) == ("no verdict", True)
+    assert (verdict.result, "The group corrected" in verdict.cause) == ("no verdict", True)
 
 
 def crashing(victim):

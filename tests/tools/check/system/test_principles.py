@@ -146,24 +146,24 @@ class Standby:
     ("case", "rule", "result", "words"),
     [
         (named("ReadsAnotherFile", way="one"), "P11", "wrong", "no longer lists the channel"),
-        (named("HeartbeatByTimer"), "P26", "wrong", "goes by a timer"),
+        (named("HeartbeatByTimer"), "P26", "wrong", "uses a timer"),
         (named("TopicIsTheAuthor"), "P14", "wrong", "did not publish"),
-        (named("CoordinatorRefusesTheTime", "IrcWords"), "P27", "no verdict", "not certain"),
-        (named("AsksForTheTimeOnce"), "P27", "wrong", "did not ask the coordinator"),
-        (named("TakesTheReceivedClock", way="one"), "P22", "wrong", "sent the clock value"),
+        (named("CoordinatorRefusesTheTime", "IrcWords"), "P27", "no verdict", "is unclear"),
+        (named("AsksForTheTimeOnce"), "P27", "wrong", "without asking the coordinator"),
+        (named("TakesTheReceivedClock", way="one"), "P22", "wrong", "sent clock value"),
         (case_of(67, "second"), "P11", "fragile", "had not saved it"),
         (planted(NeverTellsTheTime, 4), "P4", "ok", "Requests answered"),
-        (planted(NeverTellsTheTime, 4), "P27", "wrong", "was answered"),
-        (in_2025(planted(DropsTheClockOfTheReference, 4)), "P23", "wrong", "received the clock value 10"),
+        (planted(NeverTellsTheTime, 4), "P27", "wrong", "got a reply"),
+        (in_2025(planted(DropsTheClockOfTheReference, 4)), "P23", "wrong", "received clock value 10"),
         (planted(KeepsChangingCoordinator, 4), "P30", "no verdict", "The coordinator changed"),
-        (planted(PublishesToNoChannel, 2), "P19", "wrong", "is in no list"),
+        (planted(PublishesToNoChannel, 2), "P19", "wrong", ", does not appear in any list"),
         (planted(LosesAReply, 2), "P4", "wrong", "never reached"),
         (planted(CountsServers, 3), "P24", "no verdict", "No rank"),
-        (in_2025(planted(FirstBotSendsJson, 3)), "P7", "ok", "is then listed"),
+        (in_2025(planted(FirstBotSendsJson, 3)), "P7", "ok", "appears in the list"),
         (in_2025(planted(TwoKeysForTheKind, 2)), "P5", "ok", "Cases examined"),
         (planted(RefusesAfterARestart, 1), "P11", "no verdict", "no longer lists the channel"),
         (planted(SendsItsNumberAndNoClock, 3, "Protobuf"), "P21", "no verdict", "which field"),
-        (planted(ReferenceHangsAtAnUnknownRequest, 3, "NobodyLists"), "P26", "ok", "Heartbeats of"),
+        (planted(ReferenceHangsAtAnUnknownRequest, 3, "NobodyLists"), "P26", "ok", "Heartbeats from"),
         (case_of(228), "P11", "ok", "lists its channels after a restart"),
         (case_of(443), "P33", "not reached", "depends on P4"),
         (planted(Standby, 5), "P31", "differs", "they share"),
@@ -290,7 +290,7 @@ def test_server_that_hangs_at_a_request_of_the_check_is_not_blamed_for_its_silen
                 return None if self.is_stuck else super().serve(request)
 
     verdict = verdicts_of(planted(Hangs, 2))["P4"]
-    assert (verdict.result, "at a request of the check" in verdict.cause) == ("no verdict", True)
+    assert (verdict.result, "responding after a request from the checker" in verdict.cause) == ("no verdict", True)
 
 
 def test_check_takes_the_key_of_its_clock_from_a_bot_that_sends_one():
@@ -301,7 +301,7 @@ def test_check_takes_the_key_of_its_clock_from_a_bot_that_sends_one():
 def test_quick_refusals_during_an_outage_count_as_a_standstill_and_get_their_own_advice():
     report = report_of(recording_of(named("RefusesWithoutAllPeers")))
     verdict = next(one for one in report.verdicts if one.rule == "P33")
-    assert (verdict.result, "go on without the dead one" in verdict.fix) == ("wrong", True)
+    assert (verdict.result, "carry on when a server is down" in verdict.fix) == ("wrong", True)
     assert float(re.findall(r"reply was ([\d.]+) s", report.fault_costs[0])[0]) > 20
 
 

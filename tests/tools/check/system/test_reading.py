@@ -76,7 +76,7 @@ def test_bad_correction_gets_one_sentence_with_its_line(check, lines):
 
 def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
     for verdict in (one for one in judge(misread_record()).verdicts if one.rule in ("P28", "P29")):
-        assert verdict.cause.startswith("server-2 ")
+        assert verdict.cause.startswith(("server-2 ", "The coordinator, server-2, "))
         assert {one.sender for one in verdict.messages} == {line.split()[0] for line in verdict.lines} == {"server-1"}
 
 
@@ -84,7 +84,7 @@ def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
 def test_correction_of_the_group_is_marked_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
     group = GroupResults("g1", system=judge(record))
-    assert 'The group corrected the reading itself: election_topic = "chefe"' in tables.remarks(group)
+    assert 'The group made its own corrections to Coreto\'s reading: election_topic = "chefe"' in tables.remarks(group)
 
 
 @pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")
@@ -92,7 +92,7 @@ def test_correction_that_the_experiments_would_have_needed_asks_for_a_new_run():
     record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
     causes = {one.rule: one.cause for one in judge(record, teacher=Corrections.of_rows(rows)).verdicts}
-    assert "only a new run can tell" in causes["P29"]
+    assert "a verdict needs a new run" in causes["P29"]
 
 
 def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decisions(tmp_path):

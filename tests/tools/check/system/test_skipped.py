@@ -106,7 +106,7 @@ def test_committed_channels_prove_neither_storage_nor_separate_files(disguises, 
 
     verdicts = verdicts_of(planted(CommittedChannels, 1, *disguises))
     assert [verdicts[rule].result for rule in ("P11", "P12")] == ["no verdict", own_files]
-    assert "none was created during the check (6)" in verdicts["P11"].cause
+    assert "none were created during the check) (6)" in verdicts["P11"].cause
 
 
 def sending(op, body_of):
@@ -178,11 +178,11 @@ def test_broker_with_a_proxy_but_no_server_gives_one_question_with_its_cause():
     verdicts = verdicts_of(in_2025(planted(ServersBind, 2)))
     assert [rule for rule, result in not_ok(verdicts).items() if result in ("no verdict", "wrong")] == ["P1"]
     assert "connect" in verdicts["P1"].findings[0]
-    assert verdicts["P7"].cause == "This rule could not be tested, because no server was recognised. See P1."
+    assert verdicts["P7"].cause == "This rule could not be tested because no server was recognised. See P1."
 
 
 def test_rule_about_field_names_says_that_it_ignores_values():
-    assert "Not examined: the values of the fields" in verdicts_of(in_2025(planted(object, 1)))["P8"].cause
+    assert "Not examined: field values" in verdicts_of(in_2025(planted(object, 1)))["P8"].cause
 
 
 @pytest.mark.parametrize(("bots", "result"), [(["bot-1"], "ok"), (["bot-1", "bot-2"], "no verdict")])
@@ -197,4 +197,4 @@ def test_bots_whose_request_died_with_the_server_are_counted(bots, result):
 
     verdict = verdicts_of(planted(WaitsForEver, 5))["P33"]
     assert verdict.result == result
-    assert f"died with the server: {', '.join(bots)} ({len(bots)})" in verdict.cause
+    assert f"was lost when the server went down: {', '.join(bots)} ({len(bots)})" in verdict.cause

@@ -120,7 +120,7 @@ def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from
     assert judge(record).results()["P27"] == "ok"
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
     verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
-    assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
+    assert (verdict.result, "only asked for the time after" in verdict.cause) == ("no verdict", True)
 
 
 @further
@@ -133,7 +133,7 @@ def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maxi
 def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
-    assert "No coordinator was at work after the start" in " ".join(judge(record).remarks)
+    assert "No coordinator was active after startup" in " ".join(judge(record).remarks)
 
 
 @further
@@ -163,7 +163,7 @@ def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
     record = recorded("usurps no-catch-up", part=4, servers=3)
     verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
     assert verdict.result == "wrong"
-    assert "announced itself as the coordinator: s2, s3" in verdict.cause
+    assert "announced itself as coordinator: s2, s3" in verdict.cause
 
 
 @further
@@ -181,15 +181,15 @@ def test_first_cause_is_named_even_if_its_rule_comes_later():
 def test_report_says_what_a_cut_cost():
     _death, cut = judge(recorded("")).fault_costs
     accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
-    assert cut.startswith("Cut off from the other servers, s1 still accepted")
+    assert cut.startswith("While cut off from the other servers, s1 still accepted")
     assert lacking == accepted > 0
 
 
 def test_page_of_a_group_names_its_language_and_what_a_cut_cost():
     page = group_page(GroupResults("g1", system=judge(recorded(""))))
     assert '<html lang="en">' in page
-    assert "<h2>Beyond the assignment, and in no grade</h2>" in page
-    assert "Cut off from the other servers" in page
+    assert "<h2>Beyond the assignment (not graded)</h2>" in page
+    assert "While cut off from the other servers" in page
 
 
 def test_missing_reference_leaves_no_question_about_its_list_and_heartbeats():
@@ -200,7 +200,7 @@ def test_missing_reference_leaves_no_question_about_its_list_and_heartbeats():
 def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
     verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
     assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
-    assert verdict.cause.endswith(("So did b1.", "So did b2."))
+    assert verdict.cause.endswith(("The same applies to b1.", "The same applies to b2."))
     reply, request, _other_reply, other_request = verdict.messages
     assert {request.sender, other_request.sender} == {"b1", "b2"}
     assert (reply.receiver, request.receiver) == (request.sender, "broker")

@@ -14,16 +14,16 @@ def p27(report):
 @pytest.mark.parametrize(
     ("habits", "result", "words"),
     [
-        ("iso-times", "ok", "timestamps of s1 followed"),
+        ("iso-times", "ok", "timestamps from s1 followed"),
         pytest.param(
             "whole-times",
             "ok",
-            "timestamps of s1 followed",
+            "timestamps from s1 followed",
             marks=pytest.mark.nightly("a further format of times; CI has two others"),
         ),
-        ("protobuf", "ok", "timestamps of s1 followed"),
-        ("ignores-time", "no verdict", "timestamps of s1 did not follow"),
-        ("ignores-time no-nftables", "ok", "was not tested"),
+        ("protobuf", "ok", "timestamps from s1 followed"),
+        ("ignores-time", "no verdict", "timestamps from s1 did not follow"),
+        ("ignores-time no-nftables", "ok", "did not test"),
     ],
 )
 def test_shifted_reply_shows_whether_a_follower_corrects_its_clock_and_changes_no_other_rule(habits, result, words):
@@ -57,7 +57,7 @@ def test_reply_with_a_time_that_cannot_be_shifted_tests_nothing():
             def on_clock(self, request):
                 return {"note": "08:00:00"}
 
-    assert "was not tested" in p27(report_of(recording_of(planted(TellsTheTimeOfDay, 4)))).cause
+    assert "did not test" in p27(report_of(recording_of(planted(TellsTheTimeOfDay, 4)))).cause
 
 
 def test_check_lets_restarted_servers_report_to_the_broker_before_it_sends_a_request():

@@ -9,13 +9,13 @@ const en = {
   stored: (/** @type {Counts} */ { count, total, hasLearners }) =>
     total === 1
       ? "The chat works: its only voter is a majority."
-      : `The chat works: ${count} of ${total} ${hasLearners ? "voters" : "servers"} ${count === total ? "answer" : "are a majority"}.`,
+      : `The chat works: ${count} of ${total} ${hasLearners ? "voters" : "servers"} ${count === total ? "are responding" : "are a majority"}.`,
   unsent: "The chat works only for Coreto's own clients.",
-  misrouted: "The chat fails through the broker.",
-  waiting: "The chat waits: the servers are electing a coordinator.",
+  misrouted: "Messages sent through the broker are failing.",
+  waiting: "The chat is on hold: the servers are electing a coordinator.",
   refused: "The chat has stopped: no quorum.",
   refusedHere: "The chat has stopped here: no quorum.",
-  unknown: "It is not known whether the chat works.",
+  unknown: "The chat's status is unknown.",
 };
 
 /** @type {typeof en} */
@@ -25,7 +25,7 @@ const pt = {
       ? "O chat funciona: seu único votante já é maioria."
       : `O chat funciona: ${count} de ${total} ${hasLearners ? "votantes" : "servidores"} ${count === total ? "respondem" : "são maioria"}.`,
   unsent: "O chat só funciona para os clientes do Coreto.",
-  misrouted: "O chat falha quando passa pelo broker.",
+  misrouted: "As mensagens que passam pelo broker estão falhando.",
   waiting: "O chat espera a eleição de um coordenador.",
   refused: "O chat parou: não há quórum.",
   refusedHere: "O chat parou aqui: não há quórum.",

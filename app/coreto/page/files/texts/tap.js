@@ -36,7 +36,7 @@ const en = {
   },
   examined: (/** @type {string} */ counts) => `Examined: ${counts}.`,
   nothingExamined: "No ZeroMQ message was read, so this does not show that the system works.",
-  unrecognised: (/** @type {string} */ sorts) => `None of these was recognised: ${sorts}.`,
+  unrecognised: (/** @type {string} */ sorts) => `Not recognised in the traffic: ${sorts}.`,
   idle: (/** @type {string} */ names) => `No messages to or from: ${names}.`,
   tooShort: (/** @type {number} */ seconds) =>
     `The capture is shorter than ${seconds} s, and some bugs take that long to appear.`,

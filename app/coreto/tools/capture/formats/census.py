@@ -64,7 +64,7 @@ class FormatCounts:
             if count and name in used_formats and not self.is_unread:
                 undecoded_damaged_count += self._failures[_UNDECODED, name]
                 sentence = _(
-                    "Damaged payloads, which begin like {format} but cannot be decoded: {count}.",
+                    "Damaged payloads that look like {format} but cannot be decoded: {count}.",
                     format=FORMATS[name].title,
                     count=count,
                 )
@@ -79,8 +79,8 @@ class FormatCounts:
         unknown_count = self._formats[_UNDECODED] - undecoded_damaged_count - oversized_count
         if unknown_count > 0:
             sentence = _(
-                "Payloads in a format that Coreto does not know: {count}. Their fields were not read; only "
-                "their letters are shown.",
+                "Payloads in an unknown format: {count}. Their fields were not read; only their readable text is "
+                "shown.",
                 count=unknown_count,
             )
             sentences.append(sentence)

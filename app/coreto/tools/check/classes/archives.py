@@ -112,7 +112,7 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
 
 def _too_large(archive: str) -> str:
     return _(
-        "{file} is too large: it may hold {files} files and {size} GiB.",
+        "{file} is too large: the limit is {files} files and {size} GiB.",
         file=archive,
         files=ENTRIES_MAX,
         size=BYTES_MAX >> 30,
@@ -130,7 +130,7 @@ def _parts(name: str, archive: str) -> list[str]:
     # On Windows, `C:x` is on another drive, and `.. ` is `..`.
     if path.startswith("/") or any(not part.rstrip(". ") or re.match(r"[A-Za-z]:", part) for part in parts):
         raise ArchiveError(
-            _("{file} has an entry that leads outside it: {name}", file=archive, name=printable(name, 100))
+            _("{file} has an entry that points outside the archive: {name}", file=archive, name=printable(name, 100))
         )
     return parts
 

@@ -131,7 +131,7 @@ class ClassCheck:
             prepare_results(self._out)
             if ignored_names:
                 self._report_progress(
-                    _("Not a group's folder or archive, and left out: {names}.", names=name_list(ignored_names))
+                    _("Skipped (not a group's folder or archive): {names}.", names=name_list(ignored_names))
                 )
             if absent_groups := sorted(
                 self._plan.members.count_by_group.keys() - {one_line(hand_in.name) for hand_in in hand_ins}
@@ -226,7 +226,7 @@ class ClassCheck:
             reports, problems = self._check_programs(project)
             system = self._check_system(hand_in.name, project, group_folder)
         if system is None and not reports and not problems:
-            problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
+            problems = [_("Found neither a compose file nor a {file} that defines a program.", file=FILE)]
         notes = [*problems, *_reasons(reports, system), *project.notes]
         untried = tuple(self._untried_verdicts(hand_in.name, reports, system))
         return GroupResults(
@@ -317,7 +317,11 @@ def read_class(folder: Path) -> list[GroupResults]:
     is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
     if saved is None or saved.format != SAVED_FORMAT or not is_inside:
         raise SubmissionError(
-            _("{folder} has no finished check of a class that this version reads. Check the hand-ins.", folder=folder)
+            _(
+                "{folder} contains no complete class results that this version can read. Run the checker on the "
+                "submissions.",
+                folder=folder,
+            )
         )
     return saved.groups
 

@@ -146,7 +146,7 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
     text = text.rstrip("\n") + "\n" + "".join(map(_entry_text, decisions))
     _parsed(text, path)  # after a hand-written `decision = [...]`, TOML forbids a further `[[decision]]`
     if len(raw := text.encode()) > BYTES_MAX:
-        raise DecisionsError(_("{file} is full: it may have {limit} bytes.", file=path, limit=BYTES_MAX))
+        raise DecisionsError(_("{file} is full: the limit is {limit} bytes.", file=path, limit=BYTES_MAX))
     try:
         write_whole(path.resolve(), raw)
     except OSError as error:
@@ -178,12 +178,13 @@ def _parsed(text: str, path: Path) -> _File:
         file = TomlFile(text, path)
         if isinstance(number := file.values.get("format"), int) and not 1 <= number <= FORMAT:
             problem = _(
-                "this Coreto reads only formats up to {number}; use the version that wrote the file", number=FORMAT
+                "this version of Coreto only reads formats up to {number}; use the version that wrote the file",
+                number=FORMAT,
             )
             file.refuse([(("format",), problem)])
         content = file.convert(_File)
         file.refuse(
-            (("correction", index, "meaning"), _("the row {row} cannot have this meaning", row=printable(entry.row)))
+            (("correction", index, "meaning"), _("this meaning is not valid for row {row}", row=printable(entry.row)))
             for index, entry in enumerate(content.correction)
             if not _is_valid_correction(entry)
         )

@@ -83,8 +83,8 @@ class GroupResults(msgspec.Struct, frozen=True):
     def warnings(self, only_rule: str = "") -> list[str]:
         """Return warnings about decisions that the teacher should revisit, optionally limited to `only_rule`."""
         reasons = {
-            N_("The check has another result than when you decided. Look again at {rules}."): self.outdated,
-            N_("You decided for an earlier hand-in. Look again at {rules}."): self.resubmitted,
+            N_("The checker's result has changed since your decision. Review {rules}."): self.outdated,
+            N_("Your decision was for an earlier submission. Review {rules}."): self.resubmitted,
         }
         return [
             _(text, rules=only_rule or ", ".join(rules))
@@ -115,7 +115,7 @@ class GroupResults(msgspec.Struct, frozen=True):
 
     def summary(self) -> str:
         if not self.is_judged():
-            return _("not judged. {reason}", reason=" ".join(self.notes[:1]))
+            return _("not graded. {reason}", reason=" ".join(self.notes[:1]))
         return _(
             "{wrong} wrong, {fragile} fragile, {unknown} without a verdict",
             wrong=self.count("wrong"),

@@ -159,7 +159,7 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
         else:
             ignored_names.append(_valid_text(path.name))
     if not hand_ins:
-        raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
+        raise SubmissionError(_("{folder} contains no group subfolders.", folder=folder))
     # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its extension.
     counts = Counter(hand_in.name for hand_in in hand_ins)
     with_unique_names = [
@@ -176,7 +176,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
     for level in range(NESTING_MAX + 1):
         if not path.is_dir():
             if links := unpack(path, scratch / str(level) / "project"):
-                notes.append(_("Links in the archive were left out: {names}.", names=name_list(links)))
+                notes.append(_("Skipped these links in the archive: {names}.", names=name_list(links)))
             path = scratch / str(level) / "project"
         files = list(files_in(path))
         composes = compose_files(files)

@@ -34,7 +34,7 @@ def read_members(argument: str | None) -> Members:
         return Members()
     if argument.removeprefix("-").isdecimal():
         if not 1 <= float(argument) <= MEMBERS_MAX:
-            raise SubmissionError(_("A group has from 1 to {limit} members.", limit=MEMBERS_MAX))
+            raise SubmissionError(_("A group must have 1 to {limit} members.", limit=MEMBERS_MAX))
         return Members(default_count=int(argument))
     try:
         counts = read_toml_file(Path(argument)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])

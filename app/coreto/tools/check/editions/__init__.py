@@ -195,7 +195,7 @@ def _teachers_edition(file: TomlFile, name: str) -> Edition:
         data.get("demands", {}).pop(demand, None)
     data = _overlaid(data, file_values | {"name": str(file_values.get("name", "")).strip() or name})
     if not data.get("demands"):
-        file.refuse([((), _("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))])
+        file.refuse([((), _("it defines no requirements. Start it with this line: {line}", line='based_on = "2026"'))])
     file.refuse(differences(data, _EditionFile))
     file.refuse(_mistakes(data))
     return msgspec.convert({key: data[key] for key in data if key not in base_settings}, Edition, str_keys=True)
@@ -212,7 +212,7 @@ def _unknown_demands(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]
     for key, demand in demands:
         if demand not in known_demands:
             problem = _(
-                "Coreto cannot check a demand named {name}. It knows: {known}",
+                "Coreto cannot check a requirement named {name}. Known requirements: {known}",
                 name=printable(demand),
                 known=", ".join(known_demands),
             )
@@ -229,16 +229,18 @@ def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
     valid_parts = [str(number) for number in range(1, PARTS_MAX + 1)]
     for part in parts:
         if part not in valid_parts:
-            yield ("parts", part), _("the key of a part is a number from 1 to {limit}", limit=PARTS_MAX)
+            yield ("parts", part), _("a part's key must be a number from 1 to {limit}", limit=PARTS_MAX)
     texts: dict[Key, Text] = {("parts", part): text for part, text in parts.items()}
     for name, demand in demands.items():
         texts["demands", name, "text"] = demand["text"]
         if str(part := demand["part"]) not in parts:
-            problem = _("the demand {name} is in part {part}, which [parts] lacks", name=printable(name), part=part)
+            problem = _(
+                "requirement {name} is in part {part}, which is missing from [parts]", name=printable(name), part=part
+            )
             yield ("demands", name, "part"), problem
     for key, text in texts.items():
         if isinstance(text, dict) and (not text or set(text) - set(LANGUAGES)):
-            yield key, _("a text must be a string, or a table with the keys en and pt")
+            yield key, _("text must be a string, or a table with the keys en and pt")
 
 
 def _in_language(text: Text) -> str:

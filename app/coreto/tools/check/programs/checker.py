@@ -109,7 +109,7 @@ def run_check(job: CheckJob, folder: Path, make_operator: MakeOperator = None) -
     error_text = ""
     restrictions: list[str] = []
     try:
-        restrictions = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
+        restrictions = restrict_process() if job.enclosed else [_("this machine's network and files")]
         server = job.server and build_program(job.server, job, folder / "built-server", meter)
         job = msgspec.structs.replace(
             job, program=build_program(job.program, job, folder / "built", meter), server=server
@@ -382,7 +382,7 @@ def _check_reference(resources: CheckResources, _make_operator: MakeOperator) ->
         if exit_reason := program.exit_reason():
             raise StuckError(_("The program exited: {reason}", reason=exit_reason))
         if not (open_ports := ports_of(program)):
-            raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual_ports))))
+            raise StuckError(_("The program is not listening on port {ports}.", ports=", ".join(map(str, usual_ports))))
         sender.socket.close()
         sender.socket = resources.context.socket(zmq.DEALER)
         sender.socket.connect(f"tcp://{LOOPBACK}:{open_ports[0]}")

@@ -201,7 +201,7 @@ class ClientSteps:
         """
         has_logged_in = self._other_users.ask("login", user=self._names.other, jump=CLOCK_JUMP) is not None
         if not has_logged_in or not all(self._other_users.ask("channel", channel=channel) for channel in CHANNELS):
-            raise StuckError(_("The server does not answer the requests of the assignment."))
+            raise StuckError(_("The server is not responding to the requests defined in the assignment."))
         is_working = self._start_and_write()
         if (
             not (is_working and self._is_subscribed())

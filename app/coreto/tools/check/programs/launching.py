@@ -54,12 +54,12 @@ def build_program(recipe: Recipe, job: CheckJob, scratch: Path, meter: StallMete
         launch = _launch(recipe.build, recipe.env, root, sandbox, root / LIBRARIES, recipe.folder)
         program = Program("build", launch, limits, recorder, has_terminal=False)
     except CommandError as error:
-        raise CommandError(_("The program did not build: {reason}", reason=error)) from None
+        raise CommandError(_("The program failed to build: {reason}", reason=error)) from None
     program.wait()
     program.kill()
     if program.status != 0:
         reason = program.exceeded_limit or last_error(program.screen) or _("status {status}", status=program.status)
-        raise CommandError(_("The program did not build: {reason}", reason=reason[:300]))
+        raise CommandError(_("The program failed to build: {reason}", reason=reason[:300]))
     return built_recipe
 
 

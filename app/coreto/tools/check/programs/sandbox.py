@@ -175,7 +175,7 @@ def _require_enclosure() -> None:
     """Raise `EnclosureError` unless this process is PID 1 of its own namespace, as set up by `enclosing_command`.
     `/proc/self` shows that id only if `/proc` was remounted for the namespace."""
     if sys.platform != "linux" or os.getpid() != 1 or Path("/proc/self").readlink() != Path("1"):
-        reason = _("the checker is not in namespaces of its own")
+        reason = _("the checker is not running in its own namespaces")
         raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
 
 

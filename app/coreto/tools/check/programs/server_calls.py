@@ -87,7 +87,7 @@ class ProgramCaller:
                 "unanswered", self.sender.last_exchange, service=service, ended=self._exit_reason()
             )
             if len(self._recorder.snapshot().actions("unanswered")) >= UNANSWERED_MAX:
-                raise StuckError(_("The program does not answer."))
+                raise StuckError(_("The program is not responding."))
             self.restart()
         return reply
 
@@ -120,7 +120,10 @@ class ProgramCaller:
             recorder.pause(RETRY_SECONDS)
         if is_environment_error(details["said"]):
             raise StuckError(
-                _("The program lacks something that it has in its container: {reason}", reason=details["said"])
+                _(
+                    "The program needs something that is only available in its container: {reason}",
+                    reason=details["said"],
+                )
             )
         action = "unanswered" if failure.is_unanswered else "rejected"
         recorder.record_action(action, evidence, service=service, **details)

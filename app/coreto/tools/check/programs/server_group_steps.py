@@ -215,8 +215,8 @@ class ServerGroup:
         if self.refused_connections() <= refused_before:
             return ""
         return _(
-            "The server tries to connect to an address where nothing listens in this check. Use `coreto check "
-            "system`, which runs your own compose file."
+            "The server is trying to connect to an address where nothing is listening during this check. Use `coreto "
+            "check system`, which runs your own compose file."
         )
 
 

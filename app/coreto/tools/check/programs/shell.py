@@ -55,7 +55,7 @@ def split_command(command: str | tuple[str, ...]) -> tuple[str, ...]:
     try:
         arguments = shlex.split(line.replace("\\", "\\\\") if ON_WINDOWS else line)
     except ValueError:
-        raise CommandError(_("a quotation mark in this command is not closed: {command}", command=command)) from None
+        raise CommandError(_("unclosed quote in this command: {command}", command=command)) from None
     if not _FOR_A_SHELL.search(_QUOTED.sub("", line)) and "$" not in line:
         return tuple(arguments)
     if ON_WINDOWS:
@@ -86,7 +86,7 @@ def runnable_command(arguments: Sequence[str], folder: Path, environment: Mappin
         if not (folder / program).is_file() and not shutil.which(program, path=environment.get("PATH")):
             raise CommandError(
                 _(
-                    "{program} runs only on Windows. Write the commands that it runs into check.toml.",
+                    "{program} only runs on Windows. Put its commands directly in check.toml.",
                     program=arguments[0],
                 )
             )
@@ -100,7 +100,7 @@ def runnable_command(arguments: Sequence[str], folder: Path, environment: Mappin
         if is_path:
             raise CommandError(
                 _(
-                    "There is no file {program}. If it must be compiled first, add a line `build` to check.toml.",
+                    "{program} does not exist. If it needs compiling first, add a `build` line to check.toml.",
                     program=program,
                 )
             )

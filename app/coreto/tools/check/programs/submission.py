@@ -86,7 +86,7 @@ def _problems(part: ProgramSection) -> Iterator[tuple[str, str]]:
     for key, command in (("run", part.run), ("build", part.build)):
         try:
             if not any(split_command(command)) and key == "run":
-                yield key, _("write the command that starts the program")
+                yield key, _("specify the command that starts the program")
         except CommandError as error:
             yield key, str(error)
     if any(len(row) < 2 or row[0] == "" for row in part.type):

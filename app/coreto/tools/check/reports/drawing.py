@@ -100,7 +100,7 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
             shown_events.append(event)
     kinds = tuple({event.kind for event in shown_events if isinstance(event, Traced)})
     picture = picture_of(shown_events, DiagramFilter(window=window, kinds=kinds), verdict.rule)
-    subtitle = _("starting at {moment}; other messages are left out", moment=time_text(window.since - start_time))
+    subtitle = _("starting at {moment}; other messages are omitted", moment=time_text(window.since - start_time))
     footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
     arrows = tuple(
         replace(arrow, category="other") if arrow.category == "heartbeats" else arrow for arrow in picture.arrows

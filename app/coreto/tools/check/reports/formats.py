@@ -159,15 +159,17 @@ def read_weights(path: str | None) -> dict[str, float]:
         repeated = [rule for rule in points_by_rule if numbers.count(rule.upper()) > 1]
         unknown_rule_text = N_("There is no rule {rule}: see `coreto check list`.")
         file.refuse([((rule,), _(unknown_rule_text, rule=printable(rule))) for rule in unknown])
-        file.refuse([((rule,), _("this rule has points twice")) for rule in repeated[1:]])
+        file.refuse([((rule,), _("this rule is listed twice")) for rule in repeated[1:]])
     except TomlError as error:
         raise FormatError(str(error)) from None
     if not any(points_by_rule.values()):
-        raise FormatError(_("{file} gives no rule any points. Write a line for each rule, such as: C6 = 2", file=path))
+        raise FormatError(
+            _("{file} does not assign points to any rule. Add a line for each rule, such as: C6 = 2", file=path)
+        )
     return dict(zip(numbers, points_by_rule.values(), strict=True))
 
 
 def gradescope(report: Report, weights: Mapping[str, float]) -> str:
     """Return a report in the format of Gradescope's results.json."""
-    warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
+    warning = _("This score is incomplete: some rules have no verdict. This submission needs manual review.")
     return gradescope_json(_suite("", report), weights, warning)

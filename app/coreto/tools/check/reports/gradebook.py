@@ -136,17 +136,17 @@ class Gradebook:
         if unused_names:
             names = name_list(unused_names)
             yield _(
-                "These decisions match no group and rule of this check, and stay in {file}: {names}.",
+                "These decisions don't match any group and rule in this check, but are kept in {file}: {names}.",
                 file=self.path,
                 names=names,
             )
         systems = {one_line(group.name): group.system for group in self.groups}
         for line, entry in self._correction_lines:
             if (system := systems.get(entry.group)) is None:
-                yield f"{self.path}:{line}: " + _("no group with this name has a system in this check.")
+                yield f"{self.path}:{line}: " + _("this check includes no system from a group with that name.")
             # In the reading, the key of a row without a name ends in a slash: `lamport/`.
             elif {entry.row, f"{entry.row}/"}.intersection(system.unmatched):
-                problem = _("the reading has no such row, or the row cannot have this meaning")
+                problem = _('"What Coreto understood" has no such row, or the row cannot have this meaning')
                 yield f"{self.path}:{line}: {problem}."
 
     def csv(self) -> str:

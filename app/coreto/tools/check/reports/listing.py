@@ -67,7 +67,7 @@ def list_lines(rules: Sequence[RuleDescription]) -> Iterator[str]:
             if description.rule.startswith(letter)
         ]:
             yield from (_(heading), *lines, "")
-    yield _("Why, how and an example: coreto check list C6")
+    yield _("For a rule's rationale, fix and example: coreto check list C6")
 
 
 def rule_lines(rule: RuleDescription) -> Iterator[str]:

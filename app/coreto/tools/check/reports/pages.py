@@ -37,8 +37,8 @@ _SYSTEM_RULE_PREFIX = "P"
 """The rules for a whole system are P1, P2 and so on. Those for single programs have other letters."""
 _SECTIONS = (
     (N_("What to fix"), ("wrong",)),
-    (N_("Worth a look, and no points are lost"), ("fragile", "differs")),
-    (N_("What the check could not decide"), ("no verdict", "not reached")),
+    (N_("Worth a look (no points lost)"), ("fragile", "differs")),
+    (N_("What the checker could not determine"), ("no verdict", "not reached")),
     (N_("What works"), ("ok",)),
 )
 
@@ -70,14 +70,14 @@ def group_page(group: GroupResults, weights: tables.Weights | None = None) -> st
 def index_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return the table, with a link to each group's page."""
     table = class_table(groups, weights, lambda group: quote(group.page))
-    return document(_("The class"), tag("h1", _("The class")) + table + class_notes(groups))
+    return document(_("Class rules"), tag("h1", _("Class rules")) + table + class_notes(groups))
 
 
 def folder_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return one document: the table, then every report."""
-    parts = [tag("h1", _("The class")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
+    parts = [tag("h1", _("Class rules")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
     parts += [_group_heading(group, weights) + group_body(group, card) for group in groups]
-    return document(_("The class"), "".join(parts))
+    return document(_("Class rules"), "".join(parts))
 
 
 # A verdict.
@@ -126,7 +126,7 @@ def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
     if verdict.result in EXPLAINED_RESULTS:
         paragraphs.append(block(rule.example.splitlines()))
     if evidence := block(evidence_lines(verdict)):
-        paragraphs += [tag("p", _("What the check saw:"), "soft"), evidence]
+        paragraphs += [tag("p", _("What the checker saw:"), "soft"), evidence]
     return "".join(paragraphs)
 
 
@@ -156,7 +156,7 @@ def grade_sentence(grade: Grade | None) -> str:
         return _("Proposed points: {points} of {total}.", points=certain, total=total)
     open_points = tables.number_text(grade.possible - grade.certain)
     return _(
-        "Proposed points: {points} of {total}, and {more} more for the teacher to decide.",
+        "Proposed points: {points} of {total}, plus {more} pending the teacher's decision.",
         points=certain,
         total=total,
         more=open_points,
@@ -198,7 +198,7 @@ def _reading(report: SystemReport | None) -> str:
 def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
     """Render the reading as a table, uncertain rows first. `correction` returns the HTML control for correcting a
     row."""
-    heads = (_("message or container"), _("example"), _("taken for"), _("to correct it"))
+    heads = (_("message or container"), _("example"), _("read as"), _("to correct it"))
     lines = [
         f'<tr class="basis-{row.basis}">'
         f"<td>{tag('b', reading.name_of(row))} {tag('span', reading.route_of(row), 'soft')}"
@@ -218,7 +218,9 @@ def _is_proven_by_behaviour(row: ReadingRow) -> bool:
 
 def group_corrections(report: SystemReport) -> str:
     lines = "; ".join(report.corrections)
-    return tag("p", lines and _("The group corrected the reading itself: {lines}", lines=lines), "notice")
+    return tag(
+        "p", lines and _("The group made its own corrections to Coreto's reading: {lines}", lines=lines), "notice"
+    )
 
 
 def _report(report: Report, write_card: Card) -> Iterator[str]:
@@ -254,11 +256,14 @@ def _system_end(report: SystemReport) -> Iterator[str]:
         yield tag("h2", _("What the tap found"))
         yield from (tag("p", finding) for finding in report.findings)
     if report.fault_costs:
-        yield tag("h2", _("Beyond the assignment, and in no grade"))
+        yield tag("h2", _("Beyond the assignment (not graded)"))
         yield from (tag("p", line) for line in report.fault_costs)
     yield tag("h2", _("What happened"))
     yield block(f"{time_text(time)}  {text}" for time, text in report.events)
-    replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")
+    replay = _(
+        "To see every message, run this in the folder that contains this page. The times above are relative to the "
+        "start of the replay."
+    )
     yield tag("p", replay) + block([f"coreto open {REPLAY}"])
 
 
@@ -293,7 +298,7 @@ def _table(
         for rule in rules
     ]
     rows = []
-    unjudged = escape(_("not judged"))
+    unjudged = escape(_("not graded"))
     for group in groups:
         grade = group.grade(weights)
         address = link(group)
@@ -306,7 +311,7 @@ def _table(
             cells = f'<td colspan="3" class="soft">{unjudged}'
         cells += "".join(_cell(verdicts.get(rule), address) for rule in rules)
         rows.append(f'<tr><th scope="row" title="{escape(group.name)}">{name}{cells}')
-    title = escape(_("The class"))
+    title = escape(_("Class rules"))
     table = f"<table><thead><tr>{''.join(heads)}<tbody>{''.join(rows)}</table>"
     return f'<div class="wide" role="region" aria-label="{title}" tabindex="0">{table}</div>'
 

@@ -18,25 +18,25 @@ NAME_MAX = 40
 EXAMPLE_MAX = 110
 
 BASES: dict[Basis, str] = {
-    "shown": N_("shown by behaviour"),
-    "guessed": N_("a guess"),
+    "shown": N_("observed"),
+    "guessed": N_("guessed"),
     "unknown": N_("not understood"),
     "group": N_("set by the group"),
     "teacher": N_("set by the teacher"),
 }
 _MEANINGS = {
     "login": N_("login"),
-    "users": N_("list of users"),
-    "list": N_("list of channels"),
+    "users": N_("user list"),
+    "list": N_("channel list"),
     "create": N_("new channel"),
-    "publish": N_("request to publish"),
+    "publish": N_("publish request"),
     "direct": N_("direct message"),
     "post": N_("publication"),
-    "rank": N_("request for a rank"),
-    "servers": N_("list of servers"),
+    "rank": N_("rank request"),
+    "servers": N_("server list"),
     "heartbeat": N_("heartbeat"),
-    "time": N_("request for the time"),
-    "election": N_("call to an election"),
+    "time": N_("time request"),
+    "election": N_("election request"),
     "announcement": N_("coordinator announced"),
     "copy": N_("replication"),
     "success": N_("success"),
@@ -85,8 +85,8 @@ def offered_line(row: ReadingRow) -> str:
 
 def how_to_correct() -> str:
     return _(
-        "To correct a row, save [tap] and the row's line as check.toml in the folder of results, and check that "
-        "folder. That needs no containers. Add the same lines to your project's check.toml before you hand it in."
+        "To correct a row, save [tap] and the row's line as check.toml in the results folder, then check that folder "
+        "(no containers needed). Add the same lines to your project's check.toml before you submit it."
     )
 
 
@@ -106,5 +106,5 @@ def reading_lines(report: SystemReport) -> Iterator[str]:
     if lines := [offered_line(row) for row in rows if row.basis in ("guessed", "unknown")]:
         yield from ("", how_to_correct(), *(f"      {line}" for line in ("[tap]", *lines)))
     else:
-        yield _("If a row is wrong, the page has the line that corrects it.")
+        yield _("If a row is wrong, see the HTML report for the line that corrects it.")
     yield ""

@@ -199,7 +199,12 @@ def remarks(group: GroupResults) -> list[str]:
     notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
     notes = [note for note in notes if not note.startswith(decided_prefixes)]
     if group.system and group.system.corrections:
-        notes.append(_("The group corrected the reading itself: {lines}", lines="; ".join(group.system.corrections)))
+        notes.append(
+            _(
+                "The group made its own corrections to Coreto's reading: {lines}",
+                lines="; ".join(group.system.corrections),
+            )
+        )
     notes += group.warnings()
     return notes
 
@@ -207,7 +212,7 @@ def remarks(group: GroupResults) -> list[str]:
 def subject_lines(groups: Sequence[GroupResults]) -> Iterator[str]:
     for rule, groups_wrong, groups_judged in subjects(groups):
         yield _(
-            "{count} of {groups} groups broke {rule}. A subject for the next lesson: {title}",
+            "{count} of {groups} groups failed {rule}. A topic for the next class: {title}",
             rule=rule,
             count=groups_wrong,
             groups=groups_judged,

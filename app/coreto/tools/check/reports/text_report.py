@@ -25,7 +25,7 @@ HEADLINE_COLUMNS = 70
 BYTES_SHOWN = 24
 BUSY_SHARE = 0.1
 """The computer counts as busy if programs waited for a CPU during more than this share of the check."""
-PROPOSAL = N_("The verdicts and points are a proposal: the check makes mistakes, and the teacher gives the grade.")
+PROPOSAL = N_("Verdicts and points are only a proposal: the checker can be wrong, and the teacher decides the grade.")
 
 _COUNTS: dict[Result, str] = {
     "ok": N_("{count} ok"),
@@ -108,8 +108,8 @@ def decision_sentence(verdict: AnyVerdict) -> str:
         return ""
     checked = _(RESULTS[verdict.checked])
     if verdict.result == "ok":
-        return _("The teacher decided: points given. The result before: {result}.", result=checked)
-    return _("The teacher decided: no points. The result before: {result}.", result=checked)
+        return _("Teacher's decision: points awarded. Original result: {result}.", result=checked)
+    return _("Teacher's decision: no points. Original result: {result}.", result=checked)
 
 
 def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
@@ -189,7 +189,7 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
     if report.findings:
         yield from (_("What the tap found"), *(f"  {finding}" for finding in report.findings), "")
     if report.fault_costs:
-        yield _("Beyond the assignment, and in no grade")
+        yield _("Beyond the assignment (not graded)")
         yield from (f"  {line}" for line in report.fault_costs)
         yield ""
     yield from report.remarks
@@ -198,10 +198,7 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
 
 def _dialect_lines(report: CheckReport) -> Iterator[str]:
     if report.dialect:
-        yield _(
-            "The program uses names or formats of its own. With these lines in a file, Coreto can exchange "
-            "messages with it:"
-        )
+        yield _("The program uses its own names or formats. These settings let Coreto exchange messages with it:")
         yield ""
         yield from (f"{INDENT}{line}" for line in report.dialect.splitlines())
         yield ""
@@ -287,4 +284,4 @@ def _conditions(report: CheckReport) -> Iterator[str]:
     if report.restrictions:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.restrictions))
     if report.stalled_seconds > BUSY_SHARE * report.seconds:
-        yield _("The machine was busy: programs waited {seconds} s for a processor.", seconds=report.stalled_seconds)
+        yield _("The machine was busy: programs waited {seconds} s for a CPU.", seconds=report.stalled_seconds)

@@ -65,7 +65,7 @@ C1 = Rule(
     demands=("envelope", "format"),
     title=N_("Each request is one frame: a MessagePack map with 'service' and 'data'"),
     failure_title=N_("Your requests have the wrong format."),
-    why=N_("The server of another group can read a request only if both sides agree on its format."),
+    why=N_("Another group's server can only read your requests if both sides agree on the format."),
     advice=N_("send each request as a single frame that contains only the MessagePack map"),
     example='socket.send(msgpack.packb({"service": "login", "data": {"user": "ana", "timestamp": t, "clock": 1}}))',
     judge=_is_one_map,
@@ -89,7 +89,7 @@ def _names_fields(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(sentence, (message,), "service")
         elif service not in READERS:
             sentence = _(
-                "The assignment has no service '{service}': the servers of other groups do not know it.",
+                "The assignment defines no '{service}' service, so other groups' servers won't recognise it.",
                 service=printable(service),
             )
             yield Violation(sentence, (message,), "service", "differs")
@@ -103,7 +103,7 @@ def _field_problems(message: ProgramMessage) -> Iterator[Violation]:
         if field not in data:
             sent_fields = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
             sentence = _(
-                "'{service}' needs the field '{field}'. Fields that you sent: {there}.",
+                "'{service}' needs the field '{field}'. You sent: {there}.",
                 service=service,
                 field=field,
                 there=sent_fields,
@@ -124,7 +124,7 @@ C2 = Rule(
     demands=("envelope",),
     title=N_("Services and fields are named as in the assignment; user names, channel names and messages are text"),
     failure_title=N_("A service or a field has the wrong name or type."),
-    why=N_("A server looks up the fields by name. It does not find 'username' where it expects 'user'."),
+    why=N_("A server looks up fields by name. If it expects 'user', it won't find 'username'."),
     advice=N_("use the names from the assignment; in C and Java, pack text as strings, not as binary data"),
     example='{"service": "publish", "data": {"user": "ana", "channel": "geral", "message": "oi", …}}',
     judge=_names_fields,
@@ -140,7 +140,7 @@ def _has_timestamp_and_clock(record: ProgramRecord) -> Iterator[Violation]:
         for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
             if content.data.get(field) is None:
                 sentence = _(
-                    "The request '{service}' has no '{field}' in 'data'.", service=content.service, field=field
+                    "The '{service}' request is missing '{field}' in 'data'.", service=content.service, field=field
                 )
                 has_clock = any(number_at(body_of(other)) is not None for other in _requests(record))
                 yield Violation(sentence, (message,), "data", demand=demand, blocks=not has_clock)
@@ -150,8 +150,8 @@ C3 = Rule(
     number="C3",
     demands=("timestamp", "clock-field"),
     title=N_("Every request has 'timestamp' and 'clock' in its data"),
-    failure_title=N_("A request has no timestamp or no logical clock."),
-    why=N_("Without these two values, nobody can put the messages of several machines in order."),
+    failure_title=N_("A request is missing its timestamp or logical clock."),
+    why=N_("Without these two values, messages from different machines cannot be ordered."),
     advice=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
     example='data["timestamp"] = time.time(); data["clock"] = clock',
     judge=_has_timestamp_and_clock,
@@ -210,7 +210,7 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
     for earlier, later in list(_next_on_connection(calls))[:1]:
         request_clock = number_at(body_of(later.request))
         if earlier.reply and request_clock is not None and request_clock == number_at(body_of(earlier.reply)):
-            sentence = _("A reply had the clock value {value}, and so had your next request.", value=request_clock)
+            sentence = _("A reply had clock value {value}, and so did your next request.", value=request_clock)
             yield Violation(sentence, (earlier.reply, later.request), "clock")
 
 
@@ -249,8 +249,8 @@ def _follows_replies(record: ProgramRecord) -> Iterator[Violation]:
         has_compared = True
         if request_clock <= reply_clock:
             sentence = _(
-                "The clock value was {got} in the reply to {service}, and {sent} in your next request. "
-                "In the request it must be at least {least}.",
+                "The clock value was {got} in the reply to {service} and {sent} in your next request, where it must "
+                "be at least {least}.",
                 service=body_of(before.request).service,
                 got=reply_clock,
                 sent=request_clock,
@@ -313,8 +313,8 @@ def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
         request_clock = max((number_at(body_of(request)) or 0 for request in later_requests), default=0)
         if later_requests and request_clock <= publication_clock:
             sentence = _(
-                "The clock value was {got} in a publication that you received, and {sent} in your next "
-                "request. In the request it must be at least {least}.",
+                "The clock value was {got} in a publication you received and {sent} in your next request, where it "
+                "must be at least {least}.",
                 got=publication_clock,
                 sent=request_clock,
                 least=publication_clock + 1,
@@ -357,7 +357,9 @@ def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
             if name.casefold() in {known_name.casefold() for known_name in (*names, *record.typed_lines(), "")}:
                 continue  # the checker may have answered the prompt with the wrong name
             sentence = _(
-                "You logged in as {names}, but wrote as {writer}.", names=_name_list(names), writer=printable(name)
+                "You logged in as {names}, but sent messages as {writer}.",
+                names=_name_list(names),
+                writer=printable(name),
             )
             yield Violation(sentence, (message,), key)
     if not names:
@@ -372,8 +374,8 @@ C8 = Rule(
     number="C8",
     demands=("login",),
     title=N_("The client logs in first, and writes under that name"),
-    failure_title=N_("The client writes without a login, or under another name."),
-    why=N_("The server remembers who has logged in, and refuses messages from unknown users."),
+    failure_title=N_("The client sends messages without logging in, or under a different name."),
+    why=N_("The server remembers who has logged in, and rejects messages from unknown users."),
     advice=N_("send 'login' once at the start, and use the same name in every message"),
     example='ask("login", user=name)',
     judge=_logs_in,
@@ -397,7 +399,7 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
         # A client that thinks its login failed is right not to subscribe.
         if complaint := COMPLAINT.search(record.output(logins[-1].time, working.time)):
             line = complaint.string[complaint.start() :].partition("\n")[0]
-            raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
+            raise NotSeenError(_("The client reported an error after logging in: {line}", line=printable(line, 100)))
         topic_list = ", ".join(map(repr, topics)) or _("nothing")
         yield Violation(
             _("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=topic_list)
@@ -411,7 +413,7 @@ def _subscribes(record: ProgramRecord) -> Iterator[Violation]:
         ):
             yield Violation(_("The client joined a channel, but did not subscribe to it."))
     for action in record.actions("joins by creating"):
-        sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
+        sentence = _("The client uses 'channel' to join a channel, and gives up if the channel already exists.")
         yield Violation(sentence, action.evidence, result="differs")
 
 
@@ -425,7 +427,7 @@ C9 = Rule(
     title=N_("The client subscribes to the topic named after its user, and to each channel that the user joins"),
     failure_title=N_("The client does not subscribe to all the topics that it needs."),
     why=N_("Publications arrive only for topics that the SUB socket has subscribed to."),
-    advice=N_("after the login, subscribe to the topic named after the user, and to each channel that the user joins"),
+    advice=N_("after logging in, subscribe to the topic named after the user and to each channel the user joins"),
     example='sub.setsockopt_string(zmq.SUBSCRIBE, "ana")',
     judge=_subscribes,
     needs=("C8", "C17"),
@@ -474,7 +476,7 @@ def _sends_in_cycles(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(sentence, (this_round[-1],), "channel")
     if observation.details["ended"]:
         yield Violation(
-            _("The bot must go on for ever. {reason}", reason=observation.details["ended"]), observation.evidence
+            _("The bot must keep running forever. {reason}", reason=observation.details["ended"]), observation.evidence
         )
     if len(rounds) < 2:
         raise NotSeenError
@@ -500,7 +502,8 @@ def _reads_replies(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the client neither exits on a correct reply nor expects different wording."""
     for action in record.actions("other replies"):
         sentence = _(
-            "The client does not understand the reply to '{service}'. It works with replies in other words.",
+            "The client does not understand the reply to '{service}'. It only works if the reply is worded "
+            "differently.",
             service=printable(_service(action.evidence[0])),
         )
         yield Violation(sentence, action.evidence, "status", blocks=False)
@@ -521,8 +524,10 @@ C17 = Rule(
     demands=("envelope",),
     title=N_("The client understands the replies that the assignment defines"),
     failure_title=N_("Your client fails on a correct reply."),
-    why=N_("The server of another group answers with the words of the assignment, and with no others."),
-    advice=N_("read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, else 'OK'"),
+    why=N_("Another group's server will only reply with the values defined in the assignment."),
+    advice=N_(
+        "read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, and 'OK' otherwise"
+    ),
     example='if reply["data"]["status"] == "sucesso": start_chat()',
     judge=_reads_replies,
     needs=("C1",),

@@ -61,7 +61,7 @@ def _reports_to_reference(record: ProgramRecord) -> Iterator[Violation]:
         for field, demand in (("user", "envelope"), ("clock", "clock-field")):
             if field not in content.data:
                 sentence = _(
-                    "The request '{service}' has no '{field}' in 'data'.", service=content.service, field=field
+                    "The '{service}' request is missing '{field}' in 'data'.", service=content.service, field=field
                 )
                 yield Violation(sentence, (message,), "data", demand=demand, blocks=False)
 
@@ -75,7 +75,9 @@ S7 = Rule(
         "The reference removes a server from the list when its heartbeats stop. The other servers then stop sending "
         "requests to it."
     ),
-    advice=N_("ask for 'rank' at the start; send 'heartbeat' with your name every few seconds, in a thread of its own"),
+    advice=N_(
+        "ask for 'rank' at startup; send 'heartbeat' with the server's name every few seconds, from a separate thread"
+    ),
     example='{"service": "heartbeat", "data": {"user": "servidor-1", "timestamp": t, "clock": 12}}',
     judge=_reports_to_reference,
     needs=("S2",),
@@ -89,12 +91,15 @@ def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
     for action in record.actions("clock"):
         if abs(float(action.details["after"])) > CLOCK_TOLERANCE_SECONDS:
             yield Violation(
-                _("The server's clock was {before} s off, and many messages later still {after} s.", **action.details)
+                _(
+                    "The server's clock was off by {before} s, and was still off by {after} s many messages later.",
+                    **action.details,
+                )
             )
         return
     observations = _actions_with_several_copies(record, "time exchanged")
     if observations[0].details["how"] == "other":
-        sentence = _("The servers exchange messages about the time, but not the request 'clock' of the assignment.")
+        sentence = _("The servers exchange messages about the time, but don't use the assignment's 'clock' request.")
         yield Violation(sentence, result="differs")
     elif not observations[0].details["how"]:
         _require_certainty(observations[0])
@@ -102,11 +107,11 @@ def _corrects_clock(record: ProgramRecord) -> Iterator[Violation]:
             request for request in record.messages("reference", sent=True) if body_of(request).service == "clock"
         ]
         if requests:
-            yield Violation(_("The server asks the reference for the time, and never the coordinator."), (requests[0],))
+            yield Violation(_("The server asks the reference for the time instead of the coordinator."), (requests[0],))
         else:
             count = len(record.calls("broker", asked_by_program=False))
             yield Violation(
-                _("The copies answered {count} requests, and none asked another for the time.", count=count)
+                _("The server copies answered {count} requests but never asked each other for the time.", count=count)
             )
 
 
@@ -116,8 +121,7 @@ S8 = Rule(
     title=N_("The server asks the coordinator for the time, again and again"),
     failure_title=N_("The server's physical clock is not corrected."),
     why=N_(
-        "The servers agree on the time through their coordinator (Berkeley), so that the times of messages can be "
-        "compared."
+        "The servers synchronise their clocks through the coordinator (Berkeley) so that message times can be compared."
     ),
     advice=N_(
         "every 10 messages, send a 'clock' request to the coordinator, and store the difference from your own clock"
@@ -138,7 +142,7 @@ def _elects(record: ProgramRecord) -> Iterator[Violation]:
         _require_certainty(action)
         yield Violation(
             _(
-                "The checker killed {killed}. In {seconds} s, no other coordinator was announced on 'servers'.",
+                "The checker killed {killed}. No new coordinator was announced on 'servers' within {seconds} s.",
                 **action.details,
             )
         )
@@ -162,7 +166,7 @@ S9 = Rule(
         "coordinator."
     ),
     advice=N_(
-        "if the coordinator does not answer, send 'election' to the other servers; the winner publishes its name"
+        "if the coordinator stops responding, send 'election' to the other servers; the winner publishes its name"
     ),
     example='pub.send_multipart([b"servers", packb({"service": "election", "data": {"coordinator": name, …}})])',
     judge=_elects,
@@ -178,7 +182,7 @@ def _replicates(record: ProgramRecord) -> Iterator[Violation]:
     """Check that each copy stores the others' data in its own files, even after an outage."""
     action = _actions_with_several_copies(record, "spread")[0]
     if record.actions("shares files"):
-        sentence = _("The copies have the same data only if they share one folder. If that disk fails, all is lost.")
+        sentence = _("The copies only have the same data if they share a folder. If that disk fails, all data is lost.")
         # Only one of these counts: the first if the edition has that requirement, otherwise the second.
         yield Violation(sentence, demand="own-files")
         yield Violation(sentence, result="fragile")

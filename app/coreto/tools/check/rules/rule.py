@@ -27,7 +27,7 @@ RESULTS: dict[Result, str] = {
     "fragile": N_("works until something fails"),
     "differs": N_("the assignment does not define this, and other programs do it differently"),
     "not reached": N_("depends on a rule that failed"),
-    "no verdict": N_("the check could not be sure"),
+    "no verdict": N_("the check was inconclusive"),
 }
 MARKS: dict[Result, str] = {
     "ok": "✓",
@@ -75,7 +75,7 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """Give this advice whenever the edition has this requirement, even if it lacks one of the `needs`."""
     required_action: str = ""
     """The name of a `CheckerAction`; if the record has no such action, the rule cannot be judged."""
-    unseen_reason: str = N_("The situation that this rule is about never occurred.")
+    unseen_reason: str = N_("The situation this rule tests never occurred.")
     """Why there is no verdict, if the reason is not in the record."""
     only_for: Literal["", "person", "bot", "copies"] = ""
     """Limits the rule to interactive clients, bots, or multiple copies of a server."""
@@ -147,7 +147,7 @@ def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule
 def parts_of(demands: Iterable[str], edition: Edition) -> str:
     """Return the headings of the parts that contain these requirements."""
     parts = sorted({edition.demands[demand].part for demand in demands if demand in edition.demands})
-    return "; ".join(map(edition.title, parts)) or _("advice, not a demand")
+    return "; ".join(map(edition.title, parts)) or _("advice, not required")
 
 
 AnyRule = Rule[Any]

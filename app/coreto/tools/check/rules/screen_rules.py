@@ -56,14 +56,12 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
     for action in record.actions("understood"):
         if action.details["format"] != "msgpack":
             sentence = _(
-                "The client cannot read a publication in MessagePack. It shows one in this format: {format}.",
+                "The client cannot read publications in MessagePack. It does display them in this format: {format}.",
                 format=action.details["format"],
             )
             yield Violation(sentence, evidence, demand="format", blocks=False)
         else:
-            yield Violation(
-                _("The client shows publications only with its own names for their fields."), result="differs"
-            )
+            yield Violation(_("The client only displays publications that use its own field names."), result="differs")
         return
     user = last.details["user"]
     token = last.details["token"]
@@ -79,8 +77,8 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
     else:
         raise NotSeenError(
             _(
-                "The client showed no publication, in none of the formats that Coreto knows. The "
-                "assignment leaves that format open: try the client with its own server."
+                "The client did not display a publication in any format that Coreto knows. The assignment leaves this "
+                "format open, so try the client with its own server."
             )
         )
 
@@ -110,9 +108,9 @@ C10 = Rule(
     number="C10",
     demands=("display",),
     title=N_("The client shows the sender and the text, with accents, emoji and line breaks"),
-    failure_title=N_("Other people's messages appear with a different text."),
+    failure_title=N_("Other users' messages are not displayed as they were written."),
     why=N_("A chat that shows only what you wrote yourself is not a chat."),
-    advice=N_("read the SUB socket in a thread of its own, decode the second frame, and print 'user' and 'message'"),
+    advice=N_("read the SUB socket in a separate thread, decode the second frame, and print 'user' and 'message'"),
     example='topic, body = sub.recv_multipart(); m = msgpack.unpackb(body); print(m["user"], m["message"])',
     judge=_shows_messages,
     needs=("C9",),
@@ -140,11 +138,8 @@ def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
 C11 = Rule(
     number="C11",
     title=N_("'ana' does not receive the messages for 'anabela'"),
-    failure_title=N_("The client shows messages that are for somebody else."),
-    why=N_(
-        "A SUB socket matches the beginning of a topic: a subscription to 'ana' also receives the messages for "
-        "'anabela'."
-    ),
+    failure_title=N_("The client shows messages meant for someone else."),
+    why=N_("A SUB socket matches topics by prefix: a subscription to 'ana' also receives messages for 'anabela'."),
     advice=N_("compare the first frame with the topics that you subscribed to, and drop messages for any other topic"),
     example='if topic.decode() == "ana": show(body)',
     judge=_compares_topics,
@@ -163,7 +158,7 @@ def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
     if not COMPLAINT.search(output) and not any(
         word in output for word in action.details["reason"].split() if len(word) > 6
     ):
-        yield Violation(_("The server refused a message, and the user was not told."), action.evidence, "status")
+        yield Violation(_("The server rejected a message, but the user was not notified."), action.evidence, "status")
     if action.details["ended"]:
         sentence = _("The client stopped after the reply 'erro'. {reason}", reason=action.details["ended"])
         yield Violation(sentence, action.evidence, result="fragile")
@@ -173,7 +168,7 @@ C12 = Rule(
     number="C12",
     demands=("publish",),
     title=N_("The client tells the user about a reply with 'erro', and keeps working"),
-    failure_title=N_("The client does not handle refused messages."),
+    failure_title=N_("The client does not handle rejected messages."),
     why=N_("Without a warning, the user believes that the message was sent."),
     advice=N_("look at 'status' in every reply; if it is 'erro', print the error message, and return to the prompt"),
     example='if reply["data"]["status"] == "erro": print("!", reply["data"]["message"])',
@@ -213,8 +208,10 @@ C13 = Rule(
     number="C13",
     advice_for="publish",
     title=N_("The client does not wait for ever when a reply is lost"),
-    failure_title=N_("One lost reply stops your program for ever."),
-    why=N_("When the broker dies, the request is lost with it. A REQ socket then waits for ever and can send nothing."),
+    failure_title=N_("A single lost reply hangs your program forever."),
+    why=N_(
+        "If the broker crashes, the request is lost. A REQ socket then waits forever and cannot send anything else."
+    ),
     advice=N_("wait 10 seconds at most; then close the socket, open a new one, and send the request again"),
     example="if not socket.poll(10_000): socket.close(); socket = connect(); ask_again()",
     judge=_survives_missing_reply,
@@ -233,9 +230,7 @@ def _does_things_once(record: ProgramRecord) -> Iterator[Violation]:
         second = body_of(later_requests[0])
         is_same = first.service == second.service and first.data.get("message") == second.data.get("message")
         if is_same and (first.data.get("id") is None or first.data.get("id") != second.data.get("id")):
-            sentence = _(
-                "The client sent the same message again, but not with the same 'id': the message may be stored twice."
-            )
+            sentence = _("The client resent a message without reusing its 'id', so it may be stored twice.")
             yield Violation(sentence, (withheld_request, later_requests[0]), "id")
     for action in record.actions("repeated"):
         if record.output(action.time).count(action.details["token"]) > 1:
@@ -257,8 +252,8 @@ C14 = Rule(
     failure_title=N_("Messages can be duplicated or missing."),
     why=N_("PUB/SUB may lose a message or deliver it twice, and a request without a reply may have taken effect."),
     advice=N_(
-        "put an 'id' into every message, and use the same one when you send it again; compare 'seq' with that of the "
-        "last message shown, and get missing messages with 'history'"
+        "give every message an 'id' and reuse it when you retry; compare 'seq' with that of the last message shown, "
+        "and fetch missing messages with 'history'"
     ),
     example='if m["seq"] > last + 1: for old in ask("history", channel=c, after=last): show(old)',
     judge=_does_things_once,
@@ -273,18 +268,18 @@ def _survives_garbage(record: ProgramRecord) -> Iterator[Violation]:
     """Check that the client still runs and shows messages after a publication that cannot be decoded."""
     garbage = record.actions("garbage")[0]
     if exit_reason := record.actions("garbage over")[0].details["ended"]:
-        yield Violation(_("The program received bytes that are not a message. {reason}", reason=exit_reason))
+        yield Violation(_("The program received a malformed message. {reason}", reason=exit_reason))
     if not any(action.details["token"] in record.output(action.time) for action in record.actions("after garbage")):
         publications = [message for message in record.messages("proxy", sent=False) if message.time >= garbage.time]
         yield Violation(
-            _("The program received bytes that are not a message, and showed nothing more."), tuple(publications[:1])
+            _("The program displayed nothing more after receiving a malformed message."), tuple(publications[:1])
         )
 
 
 C15 = Rule(
     number="C15",
     title=N_("The client keeps working after it receives bytes that are not a message"),
-    failure_title=N_("If bytes arrive that are not a message, your client stops receiving messages."),
+    failure_title=N_("Your client stops receiving after a malformed message."),
     why=N_("Anybody can publish on the proxy, even a faulty program from another group."),
     advice=N_("catch decoding errors, drop only that message, and keep reading"),
     example="try: m = msgpack.unpackb(body)\nexcept Exception: continue",

@@ -47,7 +47,7 @@ def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, Decode
 def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
     """Check that every valid request gets a reply. Ignoring an invalid one is only fragile."""
     for action in record.actions("unanswered"):
-        sentence = _("There was no reply to the request '{service}'.", service=action.details["service"])
+        sentence = _("There was no reply to the '{service}' request.", service=action.details["service"])
         demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
         yield Violation(
             _with_exit_reason(sentence, action), action.evidence, demand=demand, blocks=not record.actions("working")
@@ -56,10 +56,11 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
         service = body_of(action.evidence[0]).service
         if service:
             sentence = _(
-                "There was no reply to '{service}' without its fields, or to an unknown service.", service=service
+                "There was no reply to a '{service}' request with missing fields, or to an unknown service.",
+                service=service,
             )
         else:
-            sentence = _("There was no reply to bytes that are not a request.")
+            sentence = _("There was no reply to a malformed request.")
         yield Violation(_with_exit_reason(sentence, action), action.evidence, result="fragile")
     if not record.actions("disturbed") and not record.actions("rejected"):
         # Called only to raise `NotSeenError` if nothing was answered.
@@ -81,7 +82,7 @@ S1 = Rule(
         "make no sense"
     ),
     failure_title=N_("A request got no reply."),
-    why=N_("A REP socket that does not answer one request can never receive another, and the client waits for ever."),
+    why=N_("A REP socket that does not answer one request can never receive another, and the client waits forever."),
     advice=N_("put everything between receiving and sending into one `try` block; in the `except` block, send 'erro'"),
     example="try: reply = handle(unpackb(raw))\nexcept Exception as e: reply = error(str(e))",
     judge=_answers_everything,
@@ -92,12 +93,12 @@ def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
     """Yield a violation for each valid request that a program refused, or accepted only with other names for its
     fields, and for each reply that is not a MessagePack map with `service` and `data`."""
     for action in record.actions("rejected"):
-        sentence = _("The program refused a correct '{service}': {said}", **action.details)
+        sentence = _("The program rejected a valid '{service}' request: {said}", **action.details)
         yield Violation(sentence, action.evidence, "status", blocks=action.details["service"] != "message")
     for action in record.actions("manner"):
         if action.details["names"]:
             sentence = _(
-                "The program accepts '{service}' only with fields that the assignment does not have: {said}",
+                "The program only accepts '{service}' with fields that are not in the assignment: {said}",
                 **action.details,
             )
             yield Violation(sentence, action.evidence, demand="envelope", blocks=False)
@@ -123,7 +124,7 @@ def _uses_statuses(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **action.details)
             yield Violation(sentence, action.evidence, service, demand=service)
         elif names is None:
-            sentence = _("The reply to '{service}' has its list under another name.", service=service)
+            sentence = _("The reply to '{service}' uses a different field name for its list.", service=service)
             yield Violation(sentence, action.evidence, "data", blocks=False)
         elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
             sentence = _(
@@ -152,9 +153,9 @@ S2 = Rule(
     demands=("envelope", "login", "channels", "users", "format"),
     title=N_("The server accepts the requests of the assignment, and answers with 'sucesso', 'OK', 'erro' or a list"),
     failure_title=N_("A reply does not follow the assignment."),
-    why=N_("The clients of other groups compare the status letter by letter."),
+    why=N_("Other groups' clients expect the status to match exactly."),
     advice=N_(
-        "answer 'sucesso' to login and channel, 'OK' to publish and message, and 'erro' to requests that you refuse"
+        "reply 'sucesso' to login and channel, 'OK' to publish and message, and 'erro' to requests that you reject"
     ),
     example='{"service": "login", "data": {"status": "sucesso", "timestamp": t, "clock": 7}}',
     judge=_uses_statuses,
@@ -175,8 +176,7 @@ def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
             yield Violation(sentence, evidence, "clock", demand="clock-field")
         elif request_clock is not None and reply_clock <= request_clock:
             sentence = _(
-                "The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
-                "at least {least}.",
+                "The clock value was {asked} in the request and {got} in the reply, where it must be at least {least}.",
                 asked=request_clock,
                 got=reply_clock,
                 least=request_clock + 1,
@@ -194,7 +194,7 @@ S3 = Rule(
     number="S3",
     demands=("timestamp", "clock-field", "clock-receive"),
     title=N_("Every reply has a 'timestamp', and a 'clock' greater than the one in the request"),
-    failure_title=N_("The timestamp or the clock of a reply is missing or wrong."),
+    failure_title=N_("A reply's timestamp or clock is missing or wrong."),
     why=N_("The reply comes after the request, so its logical clock must be greater."),
     advice=N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1"),
     example='clock = max(clock, request["data"]["clock"]) + 1',
@@ -221,7 +221,7 @@ S4 = Rule(
         "The reply is 'erro' if a request names a channel or user that does not exist, or tries to create a channel "
         "that already exists"
     ),
-    failure_title=N_("The server accepts impossible requests."),
+    failure_title=N_("The server accepts requests that it should reject."),
     why=N_("The user believes that the message was delivered, but nobody gets it."),
     advice=N_("before you publish, check that the channel or the recipient exists"),
     example='if channel not in channels: return {"status": "erro", "message": "canal não existe"}',
@@ -263,7 +263,7 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):
-            sentence = _("The publication does not say that '{user}' wrote it.", user=user)
+            sentence = _("The publication does not include its sender, '{user}'.", user=user)
             yield Violation(sentence, (delivered[0],), "user", demand="display", blocks=False)
         elif body_of(delivered[0]).encoding != "msgpack":
             yield Violation(_("A publication was not in MessagePack."), (delivered[0],), demand="format", blocks=False)
@@ -295,8 +295,8 @@ def _publishes_all(record: ProgramRecord) -> Iterator[Violation]:
     if lost_numbers:
         yield Violation(
             _(
-                "{lost} of {count} messages that were answered with 'OK' were never published. The first one "
-                "is number {number}.",
+                "{lost} of {count} messages acknowledged with 'OK' were never published. The first was number "
+                "{number}.",
                 lost=len(lost_numbers),
                 count=len(tokens),
                 number=lost_numbers[0],
@@ -308,7 +308,7 @@ S6 = Rule(
     number="S6",
     demands=("publish",),
     title=N_("All 50 messages that were answered with 'OK' arrive"),
-    failure_title=N_("Messages that were answered with 'OK' are lost."),
+    failure_title=N_("Messages are lost after being acknowledged with 'OK'."),
     why=N_(
         "A PUB socket drops messages that are sent before its connection is ready. With a new socket for each "
         "message, most messages are lost."
@@ -327,16 +327,15 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     lost_kind = action.details["lost"]
     if lost_kind and action.details["doubt"]:
         reason = action.details["doubt"]
-        raise NotSeenError(_("The program lacks something that it has in its container: {reason}", reason=reason))
-    if lost_kind == "messages":
-        sentence = _(
-            "The server was stopped and started again. After that, the messages were neither in 'history' nor "
-            "in its files."
+        raise NotSeenError(
+            _("The program needs something that is only available in its container: {reason}", reason=reason)
         )
+    if lost_kind == "messages":
+        sentence = _("After the server was restarted, the messages were neither in 'history' nor in its files.")
         yield Violation(sentence, demand="message-storage")
     elif lost_kind:
         sentence = _(
-            "The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
+            "After the server was restarted, '{name}' was missing from '{service}'.",
             name=action.details["user" if lost_kind == "users" else "channel"],
             service=lost_kind,
         )
@@ -348,15 +347,13 @@ S10 = Rule(
     demands=("storage", "message-storage"),
     title=N_("After a restart, users, channels and messages are still there"),
     failure_title=N_("The server forgets everything when it stops."),
-    why=N_(
-        "A server can crash without a chance to save, so everything that it has confirmed must already be on the disk."
-    ),
+    why=N_("A server can crash without a chance to save, so everything it has acknowledged must already be on disk."),
     advice=N_("write to a file or database, and close or flush it, before you send the reply"),
     example='db.execute("INSERT INTO users VALUES (?)", (user,)); db.commit(); reply(ok)',
     judge=_keeps_data_after_restart,
     needs=("S2",),
     required_action="restarted",
-    unseen_reason=N_("The server could not be started again."),
+    unseen_reason=N_("The server could not be restarted."),
 )
 
 
@@ -408,10 +405,10 @@ S13 = Rule(
     title=N_("The server refuses a channel called 'servers', and ignores a clock value of 2^62"),
     failure_title=N_("A single invalid request can disrupt every program."),
     why=N_(
-        "The servers announce their coordinator on the topic 'servers', and the messages of a channel with that name "
-        "would arrive there too. And a clock value of 2^62 spreads: every program that receives it keeps it."
+        "The servers announce their coordinator on the 'servers' topic, so messages to a channel with that name would "
+        "end up there too. A clock value of 2^62 spreads, because every program that receives it adopts it."
     ),
-    advice=N_("refuse the names that servers use; ignore a clock value far above your own"),
+    advice=N_("reject the names that servers use; ignore a clock value far above your own"),
     example="if received < clock + 1_000_000: clock = max(clock, received)",
     judge=_resists_harmful_requests,
     needs=("S2",),

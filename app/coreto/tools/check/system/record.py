@@ -258,5 +258,5 @@ def read_record(path: Path) -> Record:
     except (OSError, zlib.error, msgspec.DecodeError):
         record = None
     if record is None or not 1 <= record.version <= VERSION:
-        raise ExplainedError(_("{file} is not a record of `coreto check system` that this version reads.", file=path))
+        raise ExplainedError(_("{file} is not a `coreto check system` record that this version can read.", file=path))
     return record

@@ -40,8 +40,8 @@ _ACTION_TEXTS = {
     "kill": N_("{name} is killed"),
     "restart": N_("{name} is restarted"),
     "cut": N_("{name} is cut off"),
-    "heal": N_("{name} is connected again"),
-    "shift": N_("the time in the replies of {name} is put forward"),
+    "heal": N_("{name} is reconnected"),
+    "shift": N_("the time in {name}'s replies is moved forward"),
     "stop": N_("the servers are stopped"),
 }
 
@@ -171,7 +171,7 @@ def judge(
         events=tuple(sorted(_events(facts))),
         remarks=(
             *_remarks(facts),
-            *(_("The correction of {row} matches no row.", row=printable(key)) for key in unmatched_keys),
+            *(_("The correction for {row} does not match any row.", row=printable(key)) for key in unmatched_keys),
         ),
         unmatched=unmatched_keys,
         fault_costs=tuple(fault_costs(facts)),
@@ -189,7 +189,7 @@ def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[st
     is_affected = not meanings.isdisjoint((*rule.purposes, "server", "client", "reference"))
     if conclusion.result != "no verdict" or conclusion.rows or not is_affected:
         return conclusion
-    advice = _("The experiments were made before the correction, so only a new run can tell.")
+    advice = _("The tests ran before the correction was made, so a verdict needs a new run.")
     return conclusion._replace(sentence=f"{conclusion.sentence} {advice}")
 
 
@@ -266,10 +266,10 @@ def _remarks(facts: Facts) -> Iterator[str]:
         and all(message.value_of("service") and message.value_of("data") for message in requests)
     ):
         yield _(
-            "The requests have the names of the 2025 assignment. If the project is from that year, add --edition 2025."
+            "The requests use names from the 2025 assignment. If the project is from that year, add --edition 2025."
         )
     if len(facts.kill_outages) > 1:
-        yield _("No coordinator was at work after the start. The check restarted servers to bring about an election.")
+        yield _("No coordinator was active after startup. The checker restarted servers to trigger an election.")
     if facts.record.is_cut_short:
-        yield _("The system sent so much that the recording was ended early.")
+        yield _("The system produced so much traffic that recording stopped early.")
     yield from facts.summary.problems

@@ -62,9 +62,9 @@ def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
         last_call = calls[-1]
         if end - last_call.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
             if last_call.reply is None:
-                yield last_call.time, name, _("{name} got no reply to a request, and never sent another.", name=name)
+                yield last_call.time, name, _("{name} got no reply to a request and never sent another.", name=name)
             else:
-                yield last_call.time, name, _("{name} sent its last request, and kept running.", name=name)
+                yield last_call.time, name, _("{name} sent its last request but kept running.", name=name)
 
 
 def _nearby_fault(facts: ClientFacts, time: float) -> str:
@@ -72,7 +72,7 @@ def _nearby_fault(facts: ClientFacts, time: float) -> str:
     before the fault: a bot's last request may have been in flight when the server was killed."""
     for action in reversed(facts.record.actions):
         if action.kind == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
-            return _("The check had just killed {name}.", name=action.name)
+            return _("The checker had just killed {name}.", name=action.name)
         if action.kind == "cut" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
-            return _("The check had just cut off {name}.", name=action.name)
+            return _("The checker had just cut off {name}.", name=action.name)
     return ""

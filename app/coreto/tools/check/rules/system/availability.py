@@ -37,7 +37,7 @@ def stays_available(facts: Facts) -> Conclusion:
     if not facts.kill_outages or not facts.survivors_of(outage := facts.kill_outages[0]):
         return too_few_servers()
     if all(_was_always_mute(facts, name, outage) for name in facts.survivors_of(outage)):
-        sentence = _("{name} received requests, and answered none.", name=name_list(facts.survivors_of(outage)))
+        sentence = _("{name} received requests but never replied.", name=name_list(facts.survivors_of(outage)))
         return question(sentence, needs="P4")
     if failure := worst([_bots_stop(facts, outage), _stands_still(facts, outage)]):
         return failure
@@ -46,13 +46,13 @@ def stays_available(facts: Facts) -> Conclusion:
         _keeps_getting_replies(facts, bot, outage) or _lost_request_with_server(facts, bot, outage)
         for bot in _active_bots(facts, outage)
     ):
-        return question(_("No bot was still sending when the check killed {name}.", name=outage.name), needs="P19")
+        return question(_("No bots were still sending when the checker killed {name}.", name=outage.name), needs="P19")
     if not facts.answered_calls(outage.name, outage.until):
         return _never_rejoins(facts, outage)
     sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted_calls))
     stopped = {bot for bot in facts.bots if not _keeps_getting_replies(facts, bot, outage)}
     excused = {bot for bot in stopped if _lost_request_with_server(facts, bot, outage)}
-    what = _("bots whose request died with the server: {names}", names=name_list(excused))
+    what = _("bots whose request was lost when the server went down: {names}", names=name_list(excused))
     return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls)).skipping(
         Skipped(what, len(excused), could_change_verdict=stopped == facts.bots.keys()),
         Skipped(_("bots that sent too little during the outage"), len(stopped - excused)),
@@ -86,9 +86,9 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
     ):
         return None
     sentence = _(
-        "While {name} was down, the service stood still for {seconds} s.", name=outage.name, seconds=round(seconds)
+        "While {name} was down, the service stalled for {seconds} s.", name=outage.name, seconds=round(seconds)
     )
-    fix = _("let the broker and the other servers go on without the dead one")
+    fix = _("make the broker and the other servers carry on when a server is down")
     if first_call.time + seconds < outage.until - 1:
         return fragile(sentence, first_call.request, first_call.reply, fix=fix)
     return wrong(
@@ -112,7 +112,7 @@ def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
     if not stopped_bots or outage.seconds < SETTLE_SECONDS:
         return None
     sentence = _(
-        "After {name} died, these bots got no more replies, or exited: {names}.",
+        "After {name} went down, these bots stopped getting replies or exited: {names}.",
         name=outage.name,
         names=name_list(stopped_bots),
     )
@@ -167,8 +167,8 @@ def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
         len(served_by_survivors) < 2 * CASES_MIN
         or served_by_survivors[-1].request.time - outage.until < 2 * SETTLE_SECONDS
     ):
-        return question(_("Too few requests were answered after the kill, or after the restart."), lines=lines)
-    sentence = _("{name} was restarted, and never answered a client again.", name=outage.name)
+        return question(_("Too few requests were answered after the server was killed or restarted."), lines=lines)
+    sentence = _("{name} never replied to a client after its restart.", name=outage.name)
     is_torn = any(
         file.is_torn for scan in disk_scans(facts, outage.name, outage.since, outage.until) for file in scan.files
     )
@@ -202,8 +202,9 @@ def fault_costs(facts: Facts) -> Iterator[str]:
         unreplicated_count = sum(any(call.mark not in texts for texts in texts_per_server) for call in accepted_calls)
         if accepted_calls and all(texts_per_server):
             yield _(
-                "Cut off from the other servers, {name} still accepted {count} messages. After the cut, {lacking} of "
-                "them were not on every server. Coreto's own servers accept a message only when a majority has it.",
+                "While cut off from the other servers, {name} still accepted {count} messages. Afterwards, {lacking} "
+                "of them were missing from at least one server. Coreto's own servers only accept a message once a "
+                "majority has it.",
                 name=cut.name,
                 count=len(accepted_calls),
                 lacking=unreplicated_count,

@@ -71,7 +71,7 @@ def has_proxy(facts: Facts) -> Conclusion:
     if is_plain:
         return differs(sentence + " " + _("It has SUB and PUB sockets."))
     if not proxies:
-        return differs(sentence + " " + _("The proxy has no container of its own."))
+        return differs(sentence + " " + _("The proxy does not run in its own container."))
     return ok(sentence, cases=len(endpoints))
 
 
@@ -79,7 +79,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
     """Evaluate a system in which the two sockets of a proxy were not both seen."""
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
     if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
-        sentence = _("{name} publishes to the subscribers itself, without a proxy.", name=endpoint.host)
+        sentence = _("{name} publishes directly to the subscribers, without a proxy.", name=endpoint.host)
         return wrong(sentence, *facts.deliveries[:1])
     if has_sockets:
         return question(
@@ -87,7 +87,7 @@ def _without_proxy(facts: Facts) -> Conclusion:
         )
     if not facts.servers:
         return question(_("No server was recognised."))
-    sentence = _("No container is a proxy, and no program publishes or subscribes.")
+    sentence = _("There is no proxy container, and no program publishes or subscribes.")
     return question_about_unknown_roles(facts) or wrong(sentence, time=facts.start_time)
 
 
@@ -114,9 +114,14 @@ def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
     refused = [call for call in calls if call.is_refused and not call.mark and call.channel in facts.listed_channels]
     # A server may refuse a few messages because it has not yet heard of a new channel.
     if facts.posts or len(refused) < 2 * CASES_MIN:
-        return question(_("No accepted request to publish was recognised."), needs="P4 P8 P19")
-    sentence = _("The servers refused all {count} messages.", count=len(calls))
-    return wrong(sentence, refused[-1].request, refused[-1].reply, fix=_("read in the reply why the server refused"))
+        return question(_("No successful publish request was recognised."), needs="P4 P8 P19")
+    sentence = _("The servers rejected all {count} messages.", count=len(calls))
+    return wrong(
+        sentence,
+        refused[-1].request,
+        refused[-1].reply,
+        fix=_("check the reply to see why the server rejected the request"),
+    )
 
 
 def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCall]:
@@ -151,12 +156,12 @@ def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | N
         if lost_calls[0].channel.encode() in message.wire.frames[0]
     ]:
         return wrong(
-            _("The topic is {topic}, not the plain name.", topic=misrouted[0].wire.topic),
+            _("The topic is {topic} rather than just the name.", topic=misrouted[0].wire.topic),
             lost_calls[0].request,
             misrouted[0],
         )
     sentence = _(
-        "{names} accepted {count} messages, and did not publish them on their topic.",
+        "{names} accepted {count} messages but did not publish them on the right topic.",
         names=server,
         count=len(lost_calls),
     )
@@ -187,11 +192,11 @@ def delivers_directly(facts: Facts) -> Conclusion:
         return ok_if_enough(posts, needs="P8 P13 P14")
     if accepted := [call for call in to_unknown_user if call.is_accepted]:
         sentence = _("A direct message to {name}, who never logged in, was accepted.", name=NOBODY)
-        return wrong(sentence, accepted[0].request, accepted[0].reply, fix=_("refuse a message to an unknown user"))
+        return wrong(sentence, accepted[0].request, accepted[0].reply, fix=_("reject messages to unknown users"))
     if not any(call.is_refused for call in to_unknown_user):
-        return question(_("Direct messages are published. One to an unknown user was not tried."), posts[0])
+        return question(_("Direct messages are published. Sending one to an unknown user was not tested."), posts[0])
     return ok(
-        _("A direct message is published, and one to an unknown user is refused."),
+        _("Direct messages are published, and those to unknown users are rejected."),
         posts[0],
         to_unknown_user[0].reply,
         cases=len(to_known_user) + len(to_unknown_user),
@@ -211,9 +216,12 @@ def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | No
         calls = [served_call.call for served_call in facts.answered_calls(server)]
         refused = [call for call in calls if call in messages]
         if refused and {PERSON, FRIEND} <= {call.user for call in calls if call.is_accepted}:
-            sentence = _("{name} refused a direct message between two users who had logged in there.", name=server)
+            sentence = _("{name} rejected a direct message between two users who had logged in there.", name=server)
             return wrong(
-                sentence, refused[0].request, refused[0].reply, fix=_("read in the reply why the server refused")
+                sentence,
+                refused[0].request,
+                refused[0].reply,
+                fix=_("check the reply to see why the server rejected the request"),
             )
     return None
 
@@ -230,12 +238,12 @@ def subscribes(facts: Facts) -> Conclusion:
 
 def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
     if not (user := facts.user_of(name)):
-        return question(_("No login of {name} with a reply was recognised.", name=name), needs="P5")
+        return question(_("No login request and reply were recognised for {name}.", name=name), needs="P5")
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
     if matching_subscriptions := [message for message in subscriptions if matches(message.wire.topic, user)]:
         return ok(_("{name} subscribed to {topic}.", name=name, topic=user), matching_subscriptions[0])
     sentence = _(
-        "{name} did not subscribe to its own name, {user}. The assignment does not clearly ask that of a bot.",
+        "{name} did not subscribe to its own name, {user}. The assignment does not clearly require this of bots.",
         name=name,
         user=user,
     )
@@ -265,9 +273,9 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
         and facts.subscriptions
         and not question_about_unknown_roles(facts)
     ):
-        sentence = _("{name} sent {count} messages, and never subscribed to a channel.", name=name, count=len(posts))
+        sentence = _("{name} sent {count} messages but never subscribed to a channel.", name=name, count=len(posts))
         return wrong(sentence, *subscriptions[:1], posts[-1].request)
-    return question(_("No subscription of {name} was seen.", name=name), needs="P13 P19")
+    return question(_("No subscription from {name} was seen.", name=name), needs="P13 P19")
 
 
 def creates_channels(facts: Facts) -> Conclusion:
@@ -294,7 +302,9 @@ def creates_channels(facts: Facts) -> Conclusion:
             _("Channels listed: {count}.", count=len(facts.listed_names(list_calls_per_bot[0][0]))),
             list_calls_per_bot[0][0].reply,
         ).skipping(Skipped(_("bots that never needed a new channel"), len(facts.bots), could_change_verdict=True))
-    return question(_("No creation of a channel, followed by a list, was recognised."), needs="P4 P6")
+    return question(
+        _("The checker did not see a channel being created and the channels then being listed."), needs="P4 P6"
+    )
 
 
 def _was_already_listed(facts: Facts, create: ClientCall) -> bool:
@@ -315,7 +325,9 @@ def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion |
             continue
         count = len(facts.listed_names(call))
         if 0 < count < channels_min:
-            sentence = _("{name} got a list of {count} channels, and created no new one.", name=name, count=count)
+            sentence = _(
+                "{name} received a list of {count} channels but did not create a new one.", name=name, count=count
+            )
             return wrong(
                 sentence,
                 call.reply,
@@ -374,17 +386,17 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
     ]
     if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
         skipped = Skipped(
-            _("cycles of {name}, too few to show whether it changes channel", name=name), len(choices) + 1
+            _("{name}'s cycles (too few to show whether it changes channels)", name=name), len(choices) + 1
         )
         return ok_if_enough([call.request for call in _posts_before_first_fault(facts, name)]).skipping(skipped)
     sentence = _(
-        "{name} sent all its {count} messages to {channel}, although its list had {listed} channels.",
+        "{name} sent all {count} of its messages to {channel}, although its list had {listed} channels.",
         name=name,
         count=len(calls),
         channel=calls[0].channel,
         listed=max(choices),
     )
-    return differs(sentence, calls[0].request, calls[-1].request, fix=_("draw a channel anew for each cycle"))
+    return differs(sentence, calls[0].request, calls[-1].request, fix=_("pick a random channel in each cycle"))
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
@@ -395,7 +407,7 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
     calls = [call for call in facts.bots[name] if call.time < facts.first_fault_time]
     lists = facts.calls_of_bot(name, "list", until=calls[-1].time - SILENT_SECONDS) if calls else []
     if not count and any(map(facts.listed_names, lists)) and all(call.reply for call in calls):
-        sentence = _("{name} had channels to choose from, and never sent a message.", name=name)
+        sentence = _("{name} had channels to choose from but never sent a message.", name=name)
         return wrong(sentence, calls[-1].request, unless=[call.request for call in calls if not call.purpose])
     return question(
         _("{name} sent only {count} messages before the first fault.", name=name, count=count), needs="P4 P8"
@@ -406,11 +418,11 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
     """Detect a bot that had no message accepted: wrong if it wrote only to unlisted channels."""
     if any(call.is_accepted for call in facts.calls_of_bot(name, "publish")):
         return None
-    sentence = _("None of the {count} messages of {name} was accepted.", name=name, count=len(calls))
+    sentence = _("None of the {count} messages from {name} was accepted.", name=name, count=len(calls))
     first = calls[0]
     is_unlisted = all(call.channel and call.channel not in facts.listed_channels for call in calls)
     if first.is_refused and facts.listed_channels and is_unlisted:
-        sentence += " " + _("Its channel {channel} is in no list.", channel=first.channel)
+        sentence += " " + _("Its channel, {channel}, does not appear in any list.", channel=first.channel)
         return wrong(sentence, first.request, first.reply, fix=_("pick the channel from the server's list"))
     return question(sentence, first.request, first.reply, needs="P4 P8 P14")
 
@@ -430,7 +442,7 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
     if any(length % burst for length in runs[:-1]) and all(call.is_accepted for call in calls):
         lengths = ", ".join(map(str, runs[:8]))
         return question(
-            _("{name} changed its channel after this many messages: {lengths}.", name=name, lengths=lengths)
+            _("Messages that {name} sent before each channel change: {lengths}.", name=name, lengths=lengths)
         )
     return None
 
@@ -442,7 +454,7 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
     if all(call.reply for call in calls[-CASES_MIN:]):
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
     if not calls[-1].reply and calls[-1].time < min(facts.first_fault_time, facts.now) - SILENT_SECONDS / 2:
-        sentence = _("{name} got no reply to a request, and never sent another.", name=name)
+        sentence = _("{name} got no reply to a request and never sent another.", name=name)
         return question(sentence, calls[-1].request, needs="P4")
     return None
 
@@ -506,7 +518,7 @@ def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclus
     if len(odd_runs) < 2 or len(odd_runs) <= len(accepted_runs) / 2:
         return None
     lengths = ", ".join(str(len(run)) for run in runs[:8])
-    sentence = _("{name} changed its channel after this many messages: {lengths}.", name=name, lengths=lengths)
+    sentence = _("Messages that {name} sent before each channel change: {lengths}.", name=name, lengths=lengths)
     return wrong(sentence, odd_runs[0][-1].request, calls[calls.index(odd_runs[0][-1]) + 1].request)
 
 
@@ -526,5 +538,5 @@ def _has_wrong_pauses(name: str, calls: list[ClientCall], pause: float | None) -
     if median_pause < PAUSE_SHARE_MIN * pause or shortest_pause > PAUSE_SHARE_MAX * pause:
         sentence = _("{name} sends its messages {seconds} s apart.", name=name, seconds=round(median_pause, 2))
         first, second = pairs[0]
-        return wrong(sentence, first.request, second.request, fix=_("wait for the demanded time after each message"))
+        return wrong(sentence, first.request, second.request, fix=_("wait for the required time after each message"))
     return None

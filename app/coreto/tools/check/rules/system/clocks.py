@@ -66,7 +66,7 @@ def has_clock(facts: Facts) -> Conclusion:
         facts, scope, lacks_clock, N_("Messages without a logical clock: {count} of {total}, from {names}.")
     )
     if conclusion.result != "wrong" and (unclear := messages_with_unclear_clock(facts)):
-        conclusion = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
+        conclusion = question(_("It is unclear which field is the logical clock."), *examples(facts, unclear))
         # `lamport/` is the row of the reading that names the clock's field. The teacher can correct that row.
         return conclusion._replace(rows=["lamport/"])
     if conclusion.result != "ok":
@@ -78,7 +78,7 @@ def has_clock(facts: Facts) -> Conclusion:
         if facts.clock_of(clocked_message) is not None
     ]
     uncertain_count = conclusion.cases - len(certain_messages)
-    uncertain = Skipped(_("messages in which no number is certainly the clock"), uncertain_count)
+    uncertain = Skipped(_("messages in which the clock field is unclear"), uncertain_count)
     return ok_if_enough(certain_messages, needs="P9").skipping(uncertain, *conclusion.skipped)
 
 
@@ -95,7 +95,7 @@ def increments_clock(facts: Facts) -> Conclusion:
     """
     # 1. A reply repeats the value of its request.
     if echo := echoed_clock(facts):
-        sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo.later.sender)
+        sentence = _("{name} echoes each request's clock value without adding 1.", name=echo.later.sender)
         return wrong(sentence, *echo)
     # 2. A post repeats the value of the client's request.
     posts = [pair for pair in requests_with_posts(facts) if have_clocks(facts, pair)]
@@ -103,7 +103,7 @@ def increments_clock(facts: Facts) -> Conclusion:
         facts, posts, [pair for pair in posts if _repeats_request_clock(facts, pair)]
     ):
         sentence = _(
-            "{name} publishes the clock value of the client's request, and not its own. Such cases: {count}.",
+            "{name} publishes the clock value from the client's request instead of its own. Occurrences: {count}.",
             name=violations[0].later.sender,
             count=_count_of_first_sender(violations),
         )
@@ -123,7 +123,7 @@ def increments_clock(facts: Facts) -> Conclusion:
     with_same_clock = [pair for pair in post_reply_pairs if facts.clock_of(pair.earlier) == facts.clock_of(pair.later)]
     if violations := _systematic_violations(facts, post_reply_pairs, with_same_clock):
         sentence = _(
-            "{name} sent two messages with the clock value {value}. Such cases: {count}.",
+            "{name} sent two messages with clock value {value}. Occurrences: {count}.",
             name=violations[0].later.sender,
             value=facts.clock_of(violations[0].earlier),
             count=_count_of_first_sender(violations),
@@ -165,12 +165,12 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
         sentence = (
             _fall_sentence(facts, violations)
             + " "
-            + _("Its messages leave in another order than they get their values.")
+            + _("Its messages are not sent in the order in which they get their clock values.")
         )
         return differs(sentence, *violations[0], fix=_("add 1 just before each message is sent"))
     return ok_if_enough([second for _first, second in cases], needs="P21").skipping(
-        Skipped(_("copies, which may carry the value of the original"), len(copies)),
-        Skipped(_("single values that did not rise, as when threads race"), len(falls)),
+        Skipped(_("replicated messages, which may carry the original's clock value"), len(copies)),
+        Skipped(_("isolated values that did not increase, as in a race between threads"), len(falls)),
         _without_clock(facts),
     )
 
@@ -184,7 +184,7 @@ def _may_be_overtaken(facts: Facts, pair: MessagePair) -> bool:
 def _fall_sentence(facts: Facts, violations: list[MessagePair]) -> str:
     first, second = violations[0]
     return _(
-        "{name} sent the clock value {second} after {first}. Such cases: {count}.",
+        "{name} sent clock value {second} after {first}. Occurrences: {count}.",
         name=second.sender,
         first=facts.clock_of(first),
         second=facts.clock_of(second),
@@ -220,7 +220,7 @@ def takes_maximum(facts: Facts) -> Conclusion:
     if violations := demanded or violations:
         received, sent = violations[0]
         sentence = _(
-            "{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
+            "{name} received clock value {first} and then sent {second}. Occurrences: {count}.",
             name=sent.sender,
             first=facts.clock_of(received),
             second=facts.clock_of(sent),
@@ -229,11 +229,15 @@ def takes_maximum(facts: Facts) -> Conclusion:
         return _wrong_with_examples(sentence, violations)._replace(result="wrong" if demanded else "differs")
     if untested := _busy_programs(facts) - {sent.sender for _received, sent in cases}:
         return question(
-            _("No message showed that the maximum is taken by {names}.", names=name_list(untested)), needs="P21"
+            _(
+                "The traffic does not show {names} taking the maximum of the two clock values.",
+                names=name_list(untested),
+            ),
+            needs="P21",
         )
     if untested := _untested_subscribers(facts):
         return question(
-            _("No message showed that the clock of a publication is taken by {names}.", names=name_list(untested))
+            _("The traffic does not show {names} updating the clock from publications.", names=name_list(untested))
         )
     return ok_if_enough([sent for _received, sent in cases], CASES_MIN, needs="P21").skipping(_without_clock(facts))
 
@@ -269,7 +273,7 @@ def _wrong_with_examples(sentence: str, violations: list[MessagePair]) -> Conclu
     pairs_of_others = [pair for pair in violations if pair.later.sender != violations[0].later.sender]
     if not pairs_of_others:
         return wrong(sentence, *violations[0])
-    sentence += " " + _("So did {names}.", names=name_list(pair.later.sender for pair in pairs_of_others))
+    sentence += " " + _("The same applies to {names}.", names=name_list(pair.later.sender for pair in pairs_of_others))
     return wrong(sentence, *violations[0], *pairs_of_others[0])
 
 

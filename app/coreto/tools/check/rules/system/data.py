@@ -68,7 +68,7 @@ def _file_lines(facts: Facts) -> list[str]:
             :FILES_SHOWN
         ]
         lines += [
-            f"{server}:{file.path}  " + _("marks: {count}", count=_mark_count(file.found_texts))
+            f"{server}:{file.path}  " + _("test markers: {count}", count=_mark_count(file.found_texts))
             for file in relevant_files
         ]
     return lines
@@ -87,7 +87,7 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
     for entry in facts.exits:
         if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.fatal_request(entry):
             sentence += " " + _(
-                "But {name} died of a request of the check, perhaps before it could write.", name=entry.name
+                "But {name} crashed on a request from the checker, possibly before it could save.", name=entry.name
             )
             return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
     all_scans = disk_scans(facts)
@@ -146,9 +146,11 @@ def stores_names(facts: Facts) -> Conclusion:
         return failure
     files = [file for result in results if not isinstance(result, Conclusion) for file in result]
     if not files:
-        return question(_("No accepted login was recognised."), needs="P4 P5")
+        return question(_("No successful login was recognised."), needs="P4 P5")
     conclusion = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _judge_volume(files)
-    coverage = " ".join(reload.sentence for reload in reloads) or _("Whether a server reads its files was not tested.")
+    coverage = " ".join(reload.sentence for reload in reloads) or _(
+        "The checker did not test whether servers reload their files."
+    )
     cases = len(marked_name_calls(facts, "login")) + len(marked_name_calls(facts, "create")) or len(facts.bots)
     unmarked_paths = {file.path for file in files if not _mark_count(file.found_texts)}
     return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases).skipping(
@@ -160,7 +162,7 @@ def stores_names(facts: Facts) -> Conclusion:
 def _preexisting_channels(facts: Facts) -> Skipped:
     """Count the channels of a run in which none was created, as when enough of them came with the project."""
     was_tested = any(call.is_accepted for call in facts.calls_for("create"))
-    what = _("channels, of which none was created during the check")
+    what = _("channels (none were created during the check)")
     return Skipped(what, 0 if was_tested else len(facts.channels), could_change_verdict=True)
 
 
@@ -187,7 +189,7 @@ def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
     if any(reply.contains(creation.call.mark) for reply in replies for creation in expected):
         return ok(_("{name} lists its channels after a restart.", name=server))
     sentence = _(
-        "After a restart, {server} no longer lists the channel {name}, although its file had it.",
+        "After a restart, {server} no longer lists the channel {name}, although it was in the server's file.",
         server=server,
         name=expected[0].call.channel,
     )
@@ -231,11 +233,13 @@ def _files_with_names(facts: Facts, purpose: Purpose) -> Conclusion | list[Store
 def _name_not_stored(facts: Facts, server: str, call: ClientCall, *, is_overtaken: bool) -> Conclusion:
     if call.purpose == "login":
         sentence = _(
-            "{server} accepted the login of {name}, which is in no file of any server.", server=server, name=call.user
+            "{server} accepted {name}'s login, but it is not in any server's files.", server=server, name=call.user
         )
     else:
         sentence = _(
-            "{server} created the channel {name}, which is in no file of any server.", server=server, name=call.channel
+            "{server} created the channel {name}, but it is not in any server's files.",
+            server=server,
+            name=call.channel,
         )
     return _found_in_no_file(facts, sentence, call, is_overtaken=is_overtaken)
 
@@ -256,12 +260,12 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
         return None
     login = calls[-1]
     sentence = _(
-        "{server} accepted the login of {name}, and had not saved it when it was stopped.",
+        "{server} accepted {name}'s login but had not saved it by the time it was stopped.",
         server=server,
         name=login.user,
     )
     return fragile(
-        sentence, login.request, login.reply, lines=_file_lines(facts), fix=_("save each login before the reply")
+        sentence, login.request, login.reply, lines=_file_lines(facts), fix=_("save each login before replying")
     )
 
 
@@ -272,10 +276,10 @@ def _files_with_bot_names(facts: Facts, purpose: Purpose) -> Conclusion | list[S
     calls = [call for call in facts.calls_for(purpose, first_scan_time) if call.is_accepted and not call.mark]
     bot_names = {call.user or call.channel for call in calls} - {""}
     if not bot_names:
-        return question(_("No accepted login was recognised."), needs="P4 P5") if purpose == "login" else []
+        return question(_("No successful login was recognised."), needs="P4 P5") if purpose == "login" else []
     if not (files := files_containing(facts, bot_names)):
         return _found_in_no_file(
-            facts, _("The name {name} is in no file of any server.", name=min(bot_names)), calls[0]
+            facts, _("The name {name} is not in any server's files.", name=min(bot_names)), calls[0]
         )
     posts = facts.calls_for("publish")
     with_messages = {file.location for file in files_containing(facts, {call.mark or call.text for call in posts})}
@@ -286,7 +290,7 @@ def _files_with_bot_names(facts: Facts, purpose: Purpose) -> Conclusion | list[S
 
 def _only_in_messages(facts: Facts, call: ClientCall) -> Conclusion:
     sentence = _(
-        "The name {name} is in a file, but that may be only because stored messages have it.",
+        "The name {name} is in a file, but possibly only as part of the stored messages.",
         name=call.user or call.channel,
     )
     return question(sentence, call.request, lines=_file_lines(facts))
@@ -317,9 +321,11 @@ def stores_messages(facts: Facts) -> Conclusion:
     if files and were_ignored:
         return _judge_volume(files, len(bot_texts))
     if len(sent_calls) < CASES_MIN or (were_ignored and len(bot_texts) < CASES_MIN):
-        return question(_("No accepted request to publish was recognised."), needs="P4 P14 P19")
+        return question(_("No successful publish request was recognised."), needs="P4 P14 P19")
     return _found_in_no_file(
-        facts, _("None of {count} published messages is in a file of any server.", count=len(sent_calls)), sent_calls[0]
+        facts,
+        _("None of the {count} published messages is in any server's files.", count=len(sent_calls)),
+        sent_calls[0],
     )
 
 
@@ -331,7 +337,7 @@ def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall])
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.first_action("stop") is None:
         return None
     sentence = _(
-        "{count} of the {total} messages that {name} took are in no file of any server.",
+        "{count} of the {total} messages that {name} accepted are not in any server's files.",
         count=len(lost),
         total=len(sent_calls),
         name=server,
@@ -355,11 +361,12 @@ def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Con
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or len({scan.time for scan in all_scans}) < 2:
         return None
     sentence = _(
-        "The servers write over each other's messages: at every look, their file lacked at least {count} of {total}.",
+        "The servers overwrite each other's messages: each time their file was read, at least {count} of {total} were "
+        "missing.",
         count=len(lost),
         total=len(sent_calls),
     )
-    return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
+    return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server its own file"))
 
 
 def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
@@ -367,8 +374,8 @@ def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
     paths = name_list(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
-            _("{files} is in no volume: `docker compose down` deletes it.", files=paths),
-            fix=_("mount a volume on the folder of this file"),
+            _("{files} is not in a volume, so `docker compose down` deletes it.", files=paths),
+            fix=_("mount a volume on the folder that contains this file"),
         )
     return ok(_("Found in {files}.", files=paths), cases=cases)
 
@@ -399,12 +406,12 @@ def _forgot_after_outage(
     has_kept_some = texts_before & stored_by(facts, outage.name, outage.until)
     if not texts_before or not was_read_twice or has_kept_some:
         return None
-    sentence = _("After its restart, the files of {name} have nothing of what they had before.", name=outage.name)
+    sentence = _("After {name} restarted, its files contained none of their earlier data.", name=outage.name)
     paths = {file.path for file in files_containing(facts, texts_before, outage.name)}
     scans_while_dead = disk_scans(facts, outage.name, outage.since, outage.until)
     if any(file.is_torn and file.path in paths for scan in scans_while_dead for file in scan.files):
-        sentence += " " + _("The check had killed it while it was writing its file.")
-        conclusion = fragile(sentence, lines=_file_lines(facts), fix=_("write to a second file, and then rename it"))
+        sentence += " " + _("The checker had killed it while it was writing its file.")
+        conclusion = fragile(sentence, lines=_file_lines(facts), fix=_("write to a temporary file, then rename it"))
         return conclusion._replace(time=outage.since)
     # A server that keeps only its latest messages has lost the first ones on every server.
     texts_on_other_servers = texts_found_in(
@@ -435,7 +442,7 @@ def has_own_files(facts: Facts) -> Conclusion:
         what = _("files with users or channels that several servers can write to: {files}", files=name_list(untested))
         skipped = Skipped(what, len(untested), could_change_verdict=True)
         return ok(_("Files with data: {count}.", count=len(files)), cases=len(files)).skipping(skipped)
-    sentence = _("No files with data were found, or it is not certain whose they are.")
+    sentence = _("No data files were found, or it is unclear which server owns them.")
     return question(sentence, lines=_file_lines(facts), needs="P11")
 
 
@@ -463,7 +470,7 @@ def _judge_shared_files(facts: Facts) -> Conclusion | None:
     if not (shared := shared_files(facts) or standby_files(facts)):
         return None
     sentence = _(
-        "The servers have no copies of their own: they share {files}.", files=name_list(file.path for file in shared)
+        "The servers don't keep their own copies: they share {files}.", files=name_list(file.path for file in shared)
     )
     storage_conclusion = stores_messages(facts)
     if storage_conclusion.result == "wrong":
@@ -484,7 +491,7 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
     expected = _calls_to_replicate(facts, server)
     messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
-        sentence = _("Too few of the check's messages were found in the files of {name}.", name=server)
+        sentence = _("Too few of the checker's messages were found in {name}'s files.", name=server)
         return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
     restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
     has_waited = any(
@@ -497,7 +504,7 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
         return _lacks_messages(facts, server, lost, messages)
     if has_waited and (failure := _lacks_names(facts, server, missing, expected)):
         return failure
-    sentence = _("Each server has all {count} messages that were looked for.", count=len(messages))
+    sentence = _("Every server has all {count} messages that the checker looked for.", count=len(messages))
     return Conclusion("ok", sentence, lines=_file_lines(facts), cases=len(messages))
 
 
@@ -522,7 +529,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
     """Evaluate a server that lacks replicated messages: wrong if many, fragile if few, a question if it is not
     certain."""
     sentence = _(
-        "{name} lacks {count} of {total} messages that other servers stored.",
+        "{name} is missing {count} of the {total} messages that other servers stored.",
         name=server,
         count=len(missing),
         total=len(expected),
@@ -562,12 +569,12 @@ def catches_up(facts: Facts) -> Conclusion:
     scans_after = disk_scans(facts, victim, restart)
     is_back = scans_after and facts.answered_calls(victim, restart)
     if len(expected) < CASES_MIN or not is_back:
-        sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
+        sentence = _("Too few of the checker's messages were found in {name}'s files.", name=victim)
         return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
     if missing := unstored_calls(facts, victim, expected, restart):
         sentence = _(
-            "{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
-            "it was down.",
+            "{seconds} s after restarting, {name} is still missing {count} of the {total} messages sent while it was "
+            "down.",
             seconds=round(scans_after[-1].time - restart),
             name=victim,
             count=len(missing),

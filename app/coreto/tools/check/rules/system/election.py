@@ -97,8 +97,8 @@ def elects(facts: Facts) -> Conclusion:
     """Check that, when the coordinator dies, the survivors choose one new coordinator among themselves."""
     if outages := _nobody_coordinates(facts):
         sentence = _(
-            "The check killed {names} in turn. No server called an election, named a coordinator, or asked "
-            "one for the time.",
+            "The checker killed {names} in turn. No server called an election, named a coordinator, or asked one for "
+            "the time.",
             names=name_list(outage.name for outage in outages),
         )
         return wrong(sentence, time=outages[0].since)
@@ -116,8 +116,8 @@ def elects(facts: Facts) -> Conclusion:
         return _no_successor(facts, outage, survivor_messages)
     if winner.message.author == facts.reference and not survivor_messages and len(survivors) > 1:
         sentence = _(
-            "After {name} died, the reference named {chosen}. The servers sent each other nothing: they held "
-            "no election.",
+            "After {name} went down, the reference appointed {chosen}. The servers exchanged no messages, so there "
+            "was no election.",
             name=outage.name,
             chosen=winner.server,
         )
@@ -129,7 +129,7 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
     """Evaluate an outage in which a new coordinator was named: wrong if several survivors each took the role."""
     survivors = facts.survivors_of(outage)
     sentence = _(
-        "{seconds} s after {name} died, {chosen} was the coordinator.",
+        "{seconds} s after {name} went down, {chosen} was the coordinator.",
         name=outage.name,
         chosen=winner.server,
         seconds=round(winner.message.time - outage.since),
@@ -143,21 +143,21 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
             for server in survivors
         ):
             sentence = _(
-                "After {name} died, each of these made itself the coordinator: {names}.",
+                "After {name} went down, each of these servers made itself coordinator: {names}.",
                 name=outage.name,
                 names=name_list(claimants),
             )
             return wrong(sentence, *(facts.competing_claims(outage.until)[server] for server in sorted(claimants)[:2]))
         return question(sentence, winner.message)
     if len(survivors) > 1 and not facts.election_calls and not facts.unrecognised_peer_messages:
-        return differs(sentence + " " + _("No server ever asked another for an election."), winner.message)
+        return differs(sentence + " " + _("No server ever sent an election request to another."), winner.message)
     return ok(sentence, winner.message)
 
 
 def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
     """Evaluate an outage with no new coordinator: wrong only if the survivors had enough time and traffic."""
     sentence = _(
-        "{name} was the coordinator and died. In {seconds} s, no other server was named.",
+        "The coordinator, {name}, went down. No successor was named within {seconds} s.",
         name=outage.name,
         seconds=round(outage.seconds),
     )
@@ -203,7 +203,7 @@ def announces(facts: Facts) -> Conclusion:
         return _cannot_announce()
     if _was_topic_subscribed(facts) and (outages := _nobody_coordinates(facts)):
         killed = name_list(outage.name for outage in outages)
-        sentence = _("The check killed {names} in turn, and nothing was ever announced on 'servers'.", names=killed)
+        sentence = _("The checker killed {names} in turn, and nothing was ever announced on 'servers'.", names=killed)
         return wrong(sentence, time=outages[0].since)
     if (outage := facts.election_outage) is None:
         return (
@@ -222,7 +222,7 @@ def announces(facts: Facts) -> Conclusion:
         return _announced_elsewhere(facts, outage, new_announcements[0])
     if all(message.sender not in facts.servers for message in new_announcements):
         return differs(
-            _("The new coordinator was announced by {name}, and not by a server.", name=new_announcements[0].sender),
+            _("The new coordinator was announced by {name} rather than by a server.", name=new_announcements[0].sender),
             new_announcements[0],
         )
     return ok(_("The new coordinator was announced."), new_announcements[0])
@@ -230,7 +230,7 @@ def announces(facts: Facts) -> Conclusion:
 
 def _announced_elsewhere(facts: Facts, outage: Outage, announcement: Message) -> Conclusion:
     sentence = _(
-        "The new coordinator was announced on '{topic}'. The assignment demands 'servers'.",
+        "The new coordinator was announced on '{topic}'. The assignment requires 'servers'.",
         topic=announcement.wire.topic,
     )
     publications = (publication for publication in facts.publications if outage.since < publication.time < outage.until)
@@ -264,7 +264,7 @@ def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
     # If several survivors have announced before, the silence more likely means that their election failed (P28).
     is_announcing_at_fault = len(facts.survivors_of(outage)) == 1 or not facts.announcements
     if is_heard and is_announcing_at_fault and _survivors_had_time(facts, outage, OUTAGE_SECONDS):
-        sentence = _("{name} died, and no new coordinator was announced on 'servers'.", name=outage.name)
+        sentence = _("{name} went down, and no new coordinator was announced on 'servers'.", name=outage.name)
         return wrong(sentence, time=outage.since, unless=unread)
     return question(_("No new coordinator was announced."), *unread[:2], needs="P28")
 
@@ -282,7 +282,7 @@ def _election_without_announcement(facts: Facts) -> Conclusion:
         and not any(message in facts.unrecognised_peer_messages for message in facts.servers_topic_messages)
         and len({outage.name for outage in facts.kill_outages}) > 1
     ):
-        return wrong(_("The servers held an election, and announced nothing on 'servers'."), calls[-1])
+        return wrong(_("The servers held an election but announced nothing on 'servers'."), calls[-1])
     return _no_coordinator_killed(facts)
 
 
@@ -295,7 +295,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
     request_count = facts.edition.numbers.sync_messages or 1
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
     if len(served_after_restart) <= request_count:
-        return question(_("{name} did too little after its restart.", name=outage.name))
+        return question(_("{name} showed too little activity after its restart.", name=outage.name))
     # Allow the first third of the restarted server's requests for the servers to converge.
     settled_at = served_after_restart[len(served_after_restart) // 3].request.time
     # An announcement sent right after startup is lost only intermittently, so consider every restart.
@@ -340,7 +340,7 @@ def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Con
     claimants = name_list(claim.server for claim in claims)
     sentence = _("After the restart, several servers keep announcing themselves: {names}.", names=claimants)
     return fragile(
-        sentence, claims[-2].message, claims[-1].message, fix=_("let each server accept the announced winner")
+        sentence, claims[-2].message, claims[-1].message, fix=_("have each server accept the announced winner")
     )
 
 
@@ -358,7 +358,7 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
         if sum(sender != next_sender for sender, next_sender in pairwise(senders)) > 1:
             sentence = _(
                 "After the restart, {name} asks {middle} for the time, but {middle} asks {coordinator}. They disagree "
-                "on who is the coordinator.",
+                "on who the coordinator is.",
                 name=chain.to_middle.sender,
                 middle=chain.middle,
                 coordinator=chain.from_middle.receiver,
@@ -382,7 +382,9 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
     ):
         return None
     if facts.successor(outage) is None:
-        return question(_("{name} was never replaced, so its return shows nothing.", name=outage.name), needs="P28 P29")
+        return question(
+            _("{name} was never replaced, so its return proves nothing.", name=outage.name), needs="P28 P29"
+        )
     return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1], cases=len(exchanges))
 
 
@@ -443,7 +445,7 @@ def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
     # Without any exchange, one of the silent servers may be the coordinator.
     if len(left_out_servers) >= (1 if exchanges else 2):
         sentence = _(
-            "After the restart, these servers ask nobody for the time, as only the coordinator should: {names}.",
+            "After the restart, these servers never ask for the time, as if they were the coordinator: {names}.",
             names=name_list(left_out_servers),
         )
         return Conclusion("fragile", sentence, exchanges[-1:], time=since)

@@ -57,7 +57,7 @@ def _can_be_read_as(format_: str, body: bytes) -> bool:
 
 
 def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
-    return differs(sentence + " " + _("The assignment does not clearly demand it of such messages."), *messages)
+    return differs(sentence + " " + _("The assignment does not clearly require this for these messages."), *messages)
 
 
 def signals_left_out(scope: MessageScope) -> list[Skipped]:
@@ -84,7 +84,7 @@ def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) ->
         and counts[kind(message)] > totals[kind(message)] / 2
         and (counts[kind(message)] >= CASES_MIN or not message.is_transparent)
     ]
-    what = _("messages that Coreto cannot decode in full")
+    what = _("messages that Coreto cannot fully decode")
     return Skipped(what, len(messages), bool(decisive), examples(facts, decisive))
 
 

@@ -76,7 +76,7 @@ def conclusions(
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
     """Turn a `wrong` that the group's correction would make pass into a question: the teacher decides who is right."""
     reason = _(
-        "The group has corrected the reading. If that correction is right, the result is: {result}.",
+        "The group corrected Coreto's reading. If the correction is right, the result is: {result}.",
         result=_(RESULTS[corrected.result]),
     )
     return _as_question(uncorrected, reason)._replace(fix="", needs=())
@@ -124,7 +124,7 @@ def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> 
 def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     """Apply one rule, and weaken its result where the evidence is not sufficient."""
     if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *DEMANDS_WITHOUT_STEPS):
-        return question(_("The record was made without this demand. Run the check again."))
+        return question(_("The recorded run did not test this requirement. Run the check again."))
     conclusion = rule.judge(facts).skipping(*silent_programs(rule, facts))
     if conclusion.result == "ok":
         conclusion = _unless_contradicted(rule, conclusion, facts)
@@ -134,7 +134,9 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
         return conclusion._replace(result="fragile")
     if conclusion.unless:
         return _as_question(
-            conclusion, _("But some messages were not understood, and may be what is missing."), *conclusion.unless[:2]
+            conclusion,
+            _("But some messages were not understood, and they may be the missing ones."),
+            *conclusion.unless[:2],
         )
     return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
 
@@ -147,7 +149,7 @@ def _unless_skipped(conclusion: Conclusion) -> Conclusion:
     if conclusion.result == "ok":  # the cases that passed don't help to answer the question
         conclusion = conclusion._replace(messages=())
     things = "; ".join(f"{entry.what} ({entry.total})" for entry in decisive)
-    reason = _("The verdict depends on what the check could not judge: {things}.", things=things)
+    reason = _("The verdict depends on things the checker could not evaluate: {things}.", things=things)
     examples = [message for entry in decisive for message in entry.examples]
     others = [entry for entry in conclusion.skipped if not entry.could_change_verdict]
     return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others)
@@ -163,7 +165,7 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
     """Turn a conclusion into a question that points to the guessed rows on which it depends."""
     if conclusion.result != "no verdict":
         reason = _(
-            "This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
+            "This is based on a guess about what a message means. If the guess is right, the result is: {result}.",
             result=_(RESULTS[conclusion.result]),
         )
         conclusion = _as_question(conclusion, reason)
@@ -173,11 +175,13 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Turn a `wrong` into a question if the capture has gaps, or the checker's own request had stopped a program."""
     if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
-        return _as_question(conclusion, _("But a part of the traffic could not be read."))
+        return _as_question(conclusion, _("But some of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
     if (request := facts.harmful_request) and request.time < moment:
         return _as_question(
-            conclusion, _("But {name} stopped answering at a request of the check.", name=request.receiver), request
+            conclusion,
+            _("But {name} stopped responding after a request from the checker.", name=request.receiver),
+            request,
         )
     return conclusion
 
@@ -263,9 +267,9 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
     for rule, conclusion in conclusion_by_rule.items():
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
         if "P1" in needs:  # identical wording lets the report list these rules on one line
-            sentence = _("This rule could not be tested, because a container crashed. P1 shows its error.")
+            sentence = _("This rule could not be tested because a container crashed. P1 shows its error.")
             if not facts.crashes:
-                sentence = _("This rule could not be tested, because no server was recognised. See P1.")
+                sentence = _("This rule could not be tested because no server was recognised. See P1.")
             conclusion_by_rule[rule] = Conclusion("not reached", sentence, needs=["P1"])
         elif needs:
             sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))

@@ -70,10 +70,10 @@ def starts(facts: Facts) -> Conclusion:
         return _describe_crashes(facts)
     if not any(call.reply for call in facts.calls):
         lines = [line for member in facts.record.members for line in last_lines(facts, member.name, facts.now, 2)]
-        sentence = _("The containers started, but no request of a client was answered.")
+        sentence = _("The containers started, but no client request got a reply.")
         return question(sentence, *facts.direct_messages[-1:], lines=lines)._replace(is_cause=not facts.servers)
     if not facts.has_fixed_names and not facts.bots:
-        return question(_("No client sent requests by itself."))
+        return question(_("No client sent requests on its own."))
     return ok(_("All containers started."), cases=len(facts.record.members))
 
 
@@ -82,13 +82,13 @@ def _describe_crashes(facts: Facts) -> Conclusion:
     limits may be the cause. Replicas with identical output are shown once."""
     first = facts.crashes[0]
     sentence = _(
-        "{name} exited with status {status} before any fault. The cause may be in the project, or in the check's "
-        "limits: no internet, no published ports, limited memory.",
+        "{name} exited with status {status} before any fault was injected. The cause may be the project itself or the "
+        "checker's restrictions: no internet, no published ports, limited memory.",
         name=first.name,
         status=first.number,
     )
     if others := {crash.name for crash in facts.crashes} - {first.name}:
-        sentence += " " + _("These exited with an error too: {names}.", names=name_list(others))
+        sentence += " " + _("These also exited with an error: {names}.", names=name_list(others))
     outputs: dict[tuple[str, ...], str] = {}
     for name, time in {crash.name: crash.time for crash in facts.crashes}.items():
         outputs.setdefault(tuple(facts.last_output(name, time, CRASH_LINES)), name)
@@ -197,8 +197,8 @@ def _refuses_well_formed(facts: Facts) -> Conclusion | None:
         is_taken = service == "channel" and all(call.channel in facts.listed_channels for call in checker_calls)
         if len(checker_calls) >= CASES_MIN and all(call.is_refused for call in calls) and not is_taken:
             sentence = _(
-                "The servers refused all {count} requests for '{service}' that had the fields of the assignment. "
-                "Do they expect other names?",
+                "The servers rejected all {count} '{service}' requests that used the assignment's fields. Do they "
+                "expect different names?",
                 count=len(checker_calls),
                 service=service,
             )
@@ -270,7 +270,7 @@ def has_format(facts: Facts) -> Conclusion:
         return not_clearly_demanded(_format_sentence(offending), *examples(facts, offending))
     counts = Counter(message.wire.format for message in messages if message.wire.format in allowed_formats)
     sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
-    uncertain = undecoded(facts, in_other_formats, scope.demanded)._replace(what=_("messages of an uncertain format"))
+    uncertain = undecoded(facts, in_other_formats, scope.demanded)._replace(what=_("messages whose format is unclear"))
     return ok(sentence, messages[0], cases=counts.total()).skipping(uncertain, *signals_left_out(scope))
 
 
@@ -316,13 +316,14 @@ def has_timestamps(facts: Facts) -> Conclusion:
             served_call.reply and _echoes_time(served_call.request, served_call.reply) for served_call in checker_posts
         ):
             sentence = _(
-                "{name} repeats the timestamp of the request in its reply, even if that is seconds old.", name=server
+                "{name} copies the request's timestamp into its reply, even when it is several seconds old.",
+                name=server,
             )
             return wrong(
                 sentence,
                 checker_posts[-1].request,
                 checker_posts[-1].reply,
-                fix=_("read the clock anew for each message"),
+                fix=_("get the current time for each message"),
             )
     return _has_frozen_timestamp([message for message in demanded if message.is_transparent]) or conclusion
 
@@ -372,6 +373,6 @@ def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
                 _("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds),
                 alike_messages[0],
                 alike_messages[-1],
-                fix=_("read the clock anew for each message"),
+                fix=_("get the current time for each message"),
             )
     return None

@@ -38,7 +38,7 @@ def _without_reference(facts: Facts) -> Conclusion:
     """Evaluate a system in which no reference was recognised: wrong, unless a container of unknown role may be it."""
     if not facts.servers:
         return question(_("No server was recognised."))
-    sentence = _("No container is a reference: the servers ask none.")
+    sentence = _("There is no reference container: the servers never contact one.")
     return question_about_unknown_roles(facts) or wrong(
         sentence, time=facts.start_time, fix=_("add the reference to the compose file")
     )
@@ -53,7 +53,7 @@ def has_ranks(facts: Facts) -> Conclusion:
     owners: dict[int, str] = {}
     for server, rank in facts.ranks.items():
         if (other := owners.setdefault(rank, server)) != server:
-            sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=name_list((server, other)))
+            sentence = _("Two servers got rank {rank}: {names}.", rank=rank, names=name_list((server, other)))
             failures.append(wrong(sentence, replies[other][0], replies[server][0]))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
     return worst(failures) or ok(
@@ -74,10 +74,10 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
         return wrong(
             _("{name} never sent anything to the reference.", name=server),
             facts.answered_calls(server)[0].reply,
-            fix=_("let each server ask for its rank when it starts"),
+            fix=_("have each server request its rank at startup"),
         )
     if not replies:
-        return question(_("The reference did not answer {name}.", name=server), *requests[:1])
+        return question(_("The reference did not reply to {name}.", name=server), *requests[:1])
     if (
         replies[0].wire.format == "protobuf"
         and len(facts.ranks) == len(facts.servers) - 1
@@ -85,8 +85,8 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
     ):
         return None  # all others have ranks, among them 1, so this one probably has 0, which Protobuf leaves out
     if all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in replies):
-        return wrong(_("No reply of the reference to {name} has a rank.", name=server), requests[0], replies[0])
-    return question(_("No rank of {name} was recognised.", name=server), requests[0], replies[0])
+        return wrong(_("The reference never sent {name} a rank.", name=server), requests[0], replies[0])
+    return question(_("No rank was recognised for {name}.", name=server), requests[0], replies[0])
 
 
 def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
@@ -115,7 +115,10 @@ def keeps_list(facts: Facts) -> Conclusion:
     best = next((conclusion for conclusion in conclusions if conclusion and conclusion.result == "ok"), None) or worst(
         conclusions
     )
-    sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
+    sentence = _(
+        "The checker did not see the server leave the list after it was killed. The assignment sets no time limit for "
+        "this."
+    )
     conclusion = best or question(sentence, lists[-1], needs="P3 P26")
     return conclusion.skipping(*(_lists_without(facts, server) for server in facts.servers))
 
@@ -159,7 +162,9 @@ def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
     entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
     for leaf, count in entries.items():
         if count > 1 and leaf.value in facts.meaning.server_names() and not says("coordinator", leaf.key):
-            return wrong(_("The list has {name} twice.", name=leaf.value), reply, fix=_("keep one entry for each name"))
+            return wrong(
+                _("{name} appears twice in the list.", name=leaf.value), reply, fix=_("keep one entry for each name")
+            )
     return None
 
 
@@ -176,12 +181,15 @@ def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
     """Evaluate the lists during one outage; return None if they do not show whether the dead server is removed."""
     if (removal := facts.first_list_without(outage)) is not None:
         seconds = round(removal.time - outage.since)
-        return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
+        return ok(
+            _("{name} was removed from the list {seconds} s after it went down.", name=outage.name, seconds=seconds),
+            removal,
+        )
     outage_lists = [reply for _request, reply in facts.server_listings if outage.since < reply.time < outage.until]
     if not outage_lists or outage.name not in facts.meaning.servers_in(outage_lists[-1].wire):
         return None
     seconds = round(outage_lists[-1].time - outage.since)
-    sentence = _("{name} was still on the list {seconds} s after its death.", name=outage.name, seconds=seconds)
+    sentence = _("{name} was still on the list {seconds} s after it went down.", name=outage.name, seconds=seconds)
     if any(
         leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in outage_lists[-1].leaves
     ):
@@ -202,11 +210,11 @@ def judge_interval(
     """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
-    fix = _("count the clients' messages, and send one every {count}", count=demanded_interval)
+    fix = _("count client messages, and send the request after every {count}", count=demanded_interval)
     if seconds := timer_seconds(intervals):
         counts = [gap.requests for gap in intervals]
         sentence = _(
-            "{name} goes by a timer: it sends one every {seconds} s, whether {few} or {many} requests came.",
+            "{name} uses a timer: it sends one every {seconds} s, whether it has received {few} or {many} requests.",
             name=server,
             seconds=round(seconds, 1),
             few=min(counts),
@@ -223,7 +231,9 @@ def judge_interval(
             return question(sentence, *messages[1:3])
     if longest > 2 * demanded_interval + 1:
         sentence = _(
-            "{name} does not go by the number of messages: it let {count} pass without one.", name=server, count=longest
+            "{name} does not go by the message count: it handled {count} messages without sending one.",
+            name=server,
+            count=longest,
         )
         return differs(sentence, *messages[1:3], fix=fix)
     return None
@@ -253,8 +263,8 @@ def _judge_heartbeats(facts: Facts, server: str) -> Conclusion:
         return silence
     # One request after a start may be the server's registration.
     if not pace and max(len(earlier), len(heartbeats) - len(earlier)) < 2:
-        return question(_("Not every server was seen to send a heartbeat."), needs="P4 P24")
-    sentence = _("Heartbeats of {name}: {count}.", name=server, count=len(heartbeats))
+        return question(_("No heartbeat was seen from some of the servers."), needs="P4 P24")
+    sentence = _("Heartbeats from {name}: {count}.", name=server, count=len(heartbeats))
     return pace or silence or ok(sentence, heartbeats[0], cases=len(heartbeats))
 
 
@@ -268,7 +278,7 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
         return None
     seconds = served_calls[-1].request.time - served_calls[0].request.time
     sentence = _(
-        "{name} answered {count} requests in {seconds} s, and sent no heartbeat to the reference.",
+        "{name} answered {count} requests in {seconds} s without sending a heartbeat to the reference.",
         name=server,
         count=len(served_calls),
         seconds=round(seconds),

@@ -35,7 +35,7 @@ def answers(facts: Facts) -> Conclusion:
         return failure
     counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
     if not any(counts.values()):
-        return question(_("No server was seen to answer a client."), *(call.request for call in facts.calls[:1]))
+        return question(_("No reply from a server to a client was seen."), *(call.request for call in facts.calls[:1]))
     unanswered_count = sum(not call.reply for call in facts.calls)
     return ok(
         _("Requests answered: {shares}.", shares=", ".join(f"{name}: {counts[name]}" for name in counts)),
@@ -66,7 +66,7 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     answered = facts.answered_calls(server, until=end)
     lines = last_lines(facts, server, first.request.time)
     if not answered:
-        return wrong(_("{name} received requests, and answered none.", name=server), first.request, lines=lines)
+        return wrong(_("{name} received requests but never replied.", name=server), first.request, lines=lines)
     sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(ignored))
     has_stopped = answered[-1].request.time < first.request.time < end - SETTLE_SECONDS
     ignores_this_kind = len(ignored) > 1 and first.call.purpose not in {
@@ -85,12 +85,12 @@ def _reply_never_arrives(facts: Facts) -> Conclusion | None:
         for served_call in facts.answered_calls(server, until=until):
             if served_call.call in last_calls and not served_call.call.reply:
                 sentence = _(
-                    "The reply of {server} never reached {name}, which then waited for ever.",
+                    "The reply from {server} never reached {name}, which then waited forever.",
                     server=server,
                     name=served_call.call.request.sender,
                 )
                 return wrong(
-                    sentence, served_call.request, served_call.reply, fix=_("pass every reply on, with all its frames")
+                    sentence, served_call.request, served_call.reply, fix=_("forward every reply with all its frames")
                 )
     return None
 
@@ -105,21 +105,23 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
     calls = facts.bots[bot]
     logins = facts.calls_of_bot(bot, "login")
     if not logins and len(calls) >= CASES_MIN:
-        sentence = _("{name} sent {count} requests, and none is a login.", name=bot, count=len(calls))
+        sentence = _("{name} sent {count} requests but never logged in.", name=bot, count=len(calls))
         return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
     if not any(call.reply for call in logins):
-        return question(_("No login of {name} with a reply was recognised.", name=bot), calls[0].request, needs="P4")
+        return question(
+            _("No login request and reply were recognised for {name}.", name=bot), calls[0].request, needs="P4"
+        )
     first_login = logins[0]
     if earlier_calls := facts.calls_of_bot(bot, "publish", "create", until=first_login.time):
         return wrong(
-            _("{name} used the service before its login.", name=bot), earlier_calls[0].request, first_login.request
+            _("{name} used the service before logging in.", name=bot), earlier_calls[0].request, first_login.request
         )
     if any(call.is_accepted for call in logins):
         return None
     later_calls = [call for call in calls if call.time > first_login.time and call.is_accepted]
     if len(logins) > 1 or not first_login.is_refused or not later_calls:
-        return question(_("No login of {name} was seen to succeed.", name=bot), logins[-1].request, logins[-1].reply)
-    sentence = _("The login of {name} was refused, and it went on without another try.", name=bot)
+        return question(_("No successful login was seen for {name}.", name=bot), logins[-1].request, logins[-1].reply)
+    sentence = _("{name}'s login was rejected, but it carried on without retrying.", name=bot)
     # The edition with fixed names does not say what a client does after an error.
     conclude = differs if facts.has_fixed_names else wrong
     return conclude(
@@ -127,7 +129,7 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
         first_login.request,
         first_login.reply,
         later_calls[0].request,
-        fix=_("repeat a login that is refused"),
+        fix=_("retry the login if it is rejected"),
     )
 
 
@@ -136,19 +138,21 @@ def lists_channels(facts: Facts) -> Conclusion:
     for server, call, later_list, is_listed in facts.creations:
         if not is_listed:
             sentence = _(
-                "The channel {name} was created at {server}, but its list lacks it.", name=call.channel, server=server
+                "The channel {name} was created on {server} but is missing from that server's list.",
+                name=call.channel,
+                server=server,
             )
             return wrong(sentence, call.request, call.reply, later_list)
     if facts.creations:
         first = facts.creations[0]
         return ok(
-            _("A channel that was created is then listed."),
+            _("A newly created channel appears in the list."),
             first.call.request,
             first.later_list,
             cases=len(facts.creations),
         )
     return _refuses_channels(facts) or question(
-        _("No creation of a channel, followed by a list, was recognised."), needs="P4 P8 P18"
+        _("The checker did not see a channel being created and the channels then being listed."), needs="P4 P8 P18"
     )
 
 
@@ -159,12 +163,12 @@ def _refuses_channels(facts: Facts) -> Conclusion | None:
         call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels
     ]
     if calls_for_new_channels and len(calls) >= CASES_MIN and all(call.is_refused for call in calls):
-        sentence = _("The servers refused every request to create a channel.")
+        sentence = _("The servers rejected every request to create a channel.")
         return wrong(
             sentence,
             calls_for_new_channels[0].request,
             calls_for_new_channels[0].reply,
-            fix=_("read in the reply why the server refused"),
+            fix=_("check the reply to see why the server rejected the request"),
         )
     return None
 
@@ -175,16 +179,16 @@ def lists_users(facts: Facts) -> Conclusion:
     users_calls = [call for call in facts.calls_for("users") if call.request.sender == VISITOR and call.reply]
     for call in users_calls:
         if call.reply and call.reply.contains(PERSON):
-            return ok(_("A user who logged in is then listed."), call.reply)
+            return ok(_("A user appears in the list after logging in."), call.reply)
     # Only one server may know the user, so there must have been enough requests to reach each of them.
     if logins and len(users_calls) >= 2 * len(facts.servers):
         sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
         return wrong(sentence, logins[0].reply, users_calls[-1].reply)
     if not any(request.value_of("service") == "login" for request in facts.checker_requests()):
-        return question(_("The check found no server to send its own login to."), needs="P4 P8")
+        return question(_("The checker found no server to send its own login to."), needs="P4 P8")
     if users_calls:
         sentence = _(
             "No reply to 'users' lists {name}, but that login may have failed or reached another server.", name=PERSON
         )
         return question(sentence, users_calls[-1].reply, needs="P4 P8")
-    return question(_("The check's own request for 'users' was not answered."), needs="P4 P8")
+    return question(_("The checker's own 'users' request got no reply."), needs="P4 P8")

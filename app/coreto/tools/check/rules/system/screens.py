@@ -49,19 +49,19 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
     name, in_log, missing, _waiting = printout
     if len(missing) >= max(CASES_MIN, MISSING_SHARE * (len(in_log) + len(missing))):
         if not in_log and _prints_for_others(facts, name):
-            sentence = _("{name} prints other bots' messages, but none of the check's.", name=name)
+            sentence = _("{name} prints other bots' messages, but none of the checker's.", name=name)
             return question(sentence, missing[0], lines=lines_around(facts, name, missing[0].time))
         sentence = _(
-            "{name} received {total} of the check's messages, and printed {count}.",
+            "{name} received {total} of the checker's messages, and printed {count}.",
             name=name,
             total=len(in_log) + len(missing),
             count=len(in_log),
         )
         return _not_printed(facts, printout, sentence)
     if not in_log:
-        return question(_("Too few of the check's messages reached {name}.", name=name), needs="P13 P14 P16")
+        return question(_("Too few of the checker's messages reached {name}.", name=name), needs="P13 P14 P16")
     return _prints_incompletely(facts, printout) or ok(
-        _("{name} printed {count} of the check's messages.", name=name, count=len(in_log)),
+        _("{name} printed {count} of the checker's messages.", name=name, count=len(in_log)),
         in_log[0],
         cases=len(in_log) + len(missing),
     )
@@ -71,9 +71,9 @@ def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
     """Evaluate messages that are missing from a log: wrong, unless the checker itself has left out lines of it."""
     lines = lines_around(facts, printout.name, printout.missing[0].time)
     if not printed_messages.has_complete_log(facts, printout.name):
-        return question(sentence + " " + _("But it printed so much that lines were left out."), printout.missing[0])
+        return question(sentence + " " + _("But it printed so much that some lines were dropped."), printout.missing[0])
     if not any(entry.time > printout.missing[0].time for entry in facts.log(printout.name)):
-        sentence += " " + _("Nothing more came out of it: its output may be waiting in a buffer.")
+        sentence += " " + _("It printed nothing more; its output may be stuck in a buffer.")
         return wrong(sentence, printout.missing[0], lines=lines)
     return wrong(sentence, printout.missing[0], lines=lines, fix=_("print these messages too, with all their fields"))
 
@@ -107,7 +107,7 @@ def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
             has_channel = True
             if len(_TIME.findall(text)) >= 2:
                 return None
-    missing_part = _("the times of sending and of receipt") if has_channel else _("its channel")
+    missing_part = _("the send and receive times") if has_channel else _("its channel")
     first_marks = set(marks_in(printout.in_log[0]))
     example = next(line for line, line_marks in zip(lines, marks_by_line, strict=True) if line_marks & first_marks)
     sentence = _("{name} prints a publication without {what}.", name=printout.name, what=missing_part)
@@ -145,7 +145,7 @@ def prints_messages(facts: Facts) -> Conclusion:
         for message in (*result.in_log, *result.missing)
     }
     count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
-    skipped = Skipped(_("messages with nothing certain to look for in a log"), count)
+    skipped = Skipped(_("messages with nothing distinctive to search for in a log"), count)
     first = next(message for printout in printouts for message in printout.in_log)
     return ok("", first, cases=len(examined)).skipping(skipped)
 
@@ -162,8 +162,8 @@ def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
     if not _is_mostly_missing(printout):
         return None
     sentence = _(
-        "The log of {name} lacks the logical clock of {count} of {total} messages like this one: it prints them in "
-        "part, or not at all.",
+        "{name}'s log is missing the logical clock for {count} of {total} messages like this one: they are printed "
+        "only partly or not at all.",
         name=name,
         count=len(missing),
         total=len(in_log) + len(missing),
@@ -179,7 +179,7 @@ def _judge_exchange(facts: Facts, printout: Printout) -> Conclusion | None:
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None
     sentence = _(
-        "The log of {name} lacks the content of {count} of {total} messages like this one.",
+        "{name}'s log is missing the content of {count} of {total} messages like this one.",
         name=name,
         count=len(missing),
         total=len(in_log) + len(missing),

@@ -52,10 +52,10 @@ def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
     successes = [reply for reply in replies if not facts.meaning.is_refusal(reply.wire)]
     if any(not reply.is_transparent or any(map(reply.may_be_time, reply.leaves)) for reply in successes):
         return None
-    sentence = _("None of {count} requests for the time was answered with a time.", count=len(requests))
+    sentence = _("None of the {count} time requests got a reply containing the time.", count=len(requests))
     if len(requests) < CASES_MIN or requests[0].pattern != "request":
         return question(sentence, requests[0], *replies[:1])
-    return wrong(sentence, requests[0], *replies[:1], fix=_("let the coordinator answer this request with its time"))
+    return wrong(sentence, requests[0], *replies[:1], fix=_("have the coordinator reply to this request with its time"))
 
 
 def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
@@ -63,7 +63,9 @@ def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion
     time, which may be just its timestamp."""
     replies = facts.replies_to(requests)
     if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
-        return question(_("It is not certain that this reply has the coordinator's time."), requests[-1], replies[-1])
+        return question(
+            _("It is unclear whether this reply contains the coordinator's time."), requests[-1], replies[-1]
+        )
     return None
 
 
@@ -73,8 +75,8 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
     for request in requests:
         if request.sender != request.author and request.receiver != coordinator:
             sentence = _(
-                "The request for the time goes through the broker, which gave it to {name}, not to the "
-                "coordinator {coordinator}.",
+                "The time request went through the broker, which routed it to {name} instead of the coordinator, "
+                "{coordinator}.",
                 name=request.receiver,
                 coordinator=coordinator or "?",
             )
@@ -95,7 +97,7 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
     if not involved:
         is_left_out = all(server not in (request.author, request.receiver) for request in facts.time_requests)
         failure = _works_without_asking(facts, server, span[0], is_certain=is_left_out)
-        return failure or question(_("No exchange of the time was seen for {names}.", names=server), requests[0])
+        return failure or question(_("No clock synchronisation was seen for {names}.", names=server), requests[0])
     sent_requests = [request for request in involved if request.author == server]
     if server == coordinator or not sent_requests:  # the coordinator may poll, as in Berkeley's algorithm
         return None
@@ -129,7 +131,7 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
         return None
     sentence = _(
-        "{name} answered {count} requests, and did not ask the coordinator for the time.", name=server, count=count
+        "{name} answered {count} requests without asking the coordinator for the time.", name=server, count=count
     )
     if not is_certain:
         return question(sentence, served_calls[-1].reply)
@@ -145,19 +147,19 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
 
     A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question.
     """
-    sentence = _("Requests for the time: {count}.", count=len(requests)) + " "
+    sentence = _("Time requests: {count}.", count=len(requests)) + " "
     if not (follower_reactions := reactions(facts)):
-        sentence += _("Whether the servers correct their clocks was not tested.")
+        sentence += _("The checker did not test whether the servers correct their clocks.")
         return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:], cases=len(requests))
     if unmoved := [reaction for reaction in follower_reactions if not reaction.has_moved]:
         sentence += _(
-            "The check put the coordinator's time forward, but the timestamps of {names} did not follow. "
-            "Does the code use the time that it receives?",
+            "The checker moved the coordinator's time forward, but the timestamps from {names} did not follow. Does "
+            "the code use the time it receives?",
             names=name_list(reaction.reply.receiver for reaction in unmoved),
         )
         return question(sentence, unmoved[0].reply, unmoved[0].later_message)
     sentence += _(
-        "The check put the coordinator's time forward, and the timestamps of {names} followed.",
+        "The checker moved the coordinator's time forward, and the timestamps from {names} followed.",
         names=name_list(reaction.reply.receiver for reaction in follower_reactions),
     )
     return ok(sentence, follower_reactions[0].reply, follower_reactions[0].later_message, cases=len(requests))
@@ -167,30 +169,33 @@ def _never_asks(facts: Facts) -> Conclusion:
     """Evaluate a system in which no server asked for the time in the synchronised span."""
     if facts.time_requests:
         return question(
-            _("The servers asked for the time only after the check had killed one."), facts.time_requests[0]
+            _("The servers only asked for the time after the checker had killed one of them."), facts.time_requests[0]
         )
     if published := [message for message in facts.peer_messages if facts.purpose(message) == "time"]:
         return differs(_("The servers send messages about the time as publications."), *published[:2])
     counts = sorted(len(facts.answered_calls(server, until=facts.first_fault_time)) for server in facts.servers)
     # The busiest server may be the coordinator, so the second busiest must have had a chance to ask.
     if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
-        return question(_("No request for the time was recognised."), needs="P4")
+        return question(_("No time request was recognised."), needs="P4")
     unread = _recurring_unread(facts)
     if reference_requests := [request for request in facts.reference_requests if facts.purpose(request) == "time"]:
         return wrong(
-            _("The servers ask the reference for the time, and never the coordinator."),
+            _("The servers ask the reference for the time instead of the coordinator."),
             reference_requests[0],
             unless=unread,
         )
-    sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
+    sentence = _("The servers answered {count} requests but never asked each other for the time.", count=sum(counts))
     if claimants := facts.competing_claims(facts.first_fault_time):
         sentence += " " + _(
-            "Each of these announced itself as the coordinator: {names}. If one missed the "
-            "announcement of another by chance, the next run may end differently.",
+            "Each of these servers announced itself as coordinator: {names}. If one just happened to miss another's "
+            "announcement, the next run may end differently.",
             names=name_list(claimants),
         )
         return wrong(
-            sentence, *list(claimants.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
+            sentence,
+            *list(claimants.values())[:2],
+            unless=unread,
+            fix=_("have each server accept the announced winner"),
         )
     return wrong(sentence, time=min(facts.first_fault_time, facts.now), unless=unread)
 
