@@ -99,7 +99,7 @@ def test_teacher_who_starts_first_is_told_whom_to_wait_for(lab):
         machine.running[0].end()
     lab.start_teacher().shows("Waiting for lab-02, lab-03.*coreto guide operations")
     lab.teacher.shows("You will be logged in")
-    lab.teacher.type("/status", "lab-03: role voter, state not answering")
+    lab.teacher.type("/status", "lab-03: role follower, state not responding")
     waited = lab.first.run("wait", "--timeout", "1")
     assert (waited.returncode, "lab-02, lab-03" in waited.stderr) == (4, True)
 

@@ -47,7 +47,7 @@ ENDED = Truth(is_running=False)
         ("log role", "s3", "coordinator", WHOLE, STOPPED),
         ("overview", "", "s3 is the coordinator.", WHOLE, ENDED),
         ("overview", "", "(draws s2, s3)", replace(WHOLE, voters=VOTERS - {"s1"}, reachable=frozenset()), WHOLE),
-        ("status line", "", "geral · coordinator s3 · 2/3 alive (s1 killed) · epoch 2.s3", DEGRADED, WHOLE),
+        ("status line", "", "geral · coordinator s3 · 2/3 alive (s1 down) · epoch 2.s3", DEGRADED, WHOLE),
     ],
 )
 def test_statement_passes_only_where_it_is_true(view, subject, text, true_of, false_of):
@@ -58,8 +58,8 @@ def test_statement_passes_only_where_it_is_true(view, subject, text, true_of, fa
 
 
 def test_sentence_without_a_predicate_is_not_judged_and_hides_no_later_one():
-    (finding,) = judge([statement("overview", "", "All is well. s1 coordinates.")], [WHOLE])
-    assert finding.startswith("'s1 coordinates.' is false")
+    (finding,) = judge([statement("overview", "", "All is well. s1 is the coordinator.")], [WHOLE])
+    assert finding.startswith("'s1 is the coordinator.' is false")
 
 
 def test_each_verdict_of_the_product_has_a_predicate():
