@@ -103,7 +103,7 @@ def test_program_runs_in_a_debian_without_python(programs, kind):
 @one_file_in_ci
 def test_packaged_program_contains_the_guide(programs, settings, kind):
     finished = call(programs[kind], settings, "guide", "first-chat", "--lang", "en")
-    assert finished.stdout.startswith("The first chat"), finished.stderr
+    assert finished.stdout.startswith("First chat and"), finished.stderr
 
 
 @one_file_in_ci
