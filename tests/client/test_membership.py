@@ -77,7 +77,9 @@ def test_server_list_with_an_outdated_coordinator_is_requested_again(context, se
     assert Membership(context, lambda: next(looks)).members().coordinator == "s2"
 
 
-@pytest.mark.parametrize(("name", "answer"), [("s5", "s5 is listed, but"), ("s6", "No server in this cluster")])
+@pytest.mark.parametrize(
+    ("name", "answer"), [("s5", "s5 is listed, but"), ("s6", "No server with the name or rank s6")]
+)
 def test_server_that_only_the_reference_hears_is_not_said_not_to_exist(context, serve, name, answer):
     servers = [listed("s2", 2, serve(MEMBERS)[0], coordinator=True), listed("s5", 5, NOWHERE)]
     with pytest.raises(RefusedError, match=answer):

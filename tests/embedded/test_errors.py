@@ -108,7 +108,7 @@ def test_unconfirmed_message_repeated_with_the_id_of_its_error_is_stored_once(an
             send("ana", target, room)
     error = caught.value
     assert error.code == "unknown"
-    assert f"repeat the call with `id={error.id!r}`" in str(error)
+    assert f"done so. Retry with `id={error.id!r}`" in str(error)
     send("ana", target, room, id=error.id)
     assert [message.id for message in ana.history(**conversation) if message.message == room] == [error.id]
 

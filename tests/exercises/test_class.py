@@ -210,7 +210,7 @@ def test_one_students_project_has_one_row_however_it_is_named(arguments, tmp_pat
 
 
 def test_unchanged_starter_is_named_as_ours(judged):
-    assert judged[1]["bia.py"]["sentence"].startswith("This is Coreto's starter, unchanged. Node ")
+    assert judged[1]["bia.py"]["sentence"].startswith("This is Coreto's starter file, unchanged. Node ")
 
 
 def test_passing_class_is_a_table_with_progress_and_marks_nothing_as_solved(tmp_path, monkeypatch):

@@ -154,7 +154,7 @@ def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
 @pytest.mark.parametrize(
     ("arguments", "advice"),
     [
-        (["simulate", "berkeley"], "`coreto learn berkeley` writes berkeley.py"),
+        (["simulate", "berkeley"], "To create berkeley.py, run `coreto learn berkeley`"),
         (["simulate", "mine.py", "--level", "4"], "levels 1 to 3"),
         (["simulate", "mine.py", "--page", "mine.py"], "ends in .html"),
         (["simulate", "--level", "1"], "coreto simulate FILE"),

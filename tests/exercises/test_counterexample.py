@@ -398,7 +398,11 @@ def test_notes_agree_with_the_run(case):
             assert float(match[1]) - 0.001 < truth.round[0].time <= steps[-1].time < float(match[2]) + 0.001
             assert truth.shown[int(match[3]) - 1] is truth.round[0]
         elif match := re.fullmatch(
-            r"Node (\d) (?:after the round|at the end): (.*?)\.(?: Changed by the end: (.*)\.)?", sentence
+            (
+                "Node (\\d) (?:after the round|at the end): (.*?)\\.(?: Variables that had changed by the end of the "
+                "run: (.*)\\.)?"
+            ),
+            sentence,
         ):
             moment = [*truth.before(truth.round[-1]), truth.round[-1]] if truth.round else steps
             then, last = (truth.state(int(match[1]), part).variables for part in (moment, steps))
@@ -406,7 +410,7 @@ def test_notes_agree_with_the_run(case):
             changes = (f"{name} = {text}" for name, text in last.items() if then.get(name) != text)
             assert is_excerpt(match[3] or "", ", ".join(changes))
         elif not sentence.startswith("The diagram omits"):
-            assert sentence.startswith("A crash just before a store")
+            assert sentence.startswith("A crash just before self.store")
             assert any(step.kind is StepKind.CRASH and step.subject for step in steps)
 
 

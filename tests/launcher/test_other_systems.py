@@ -62,7 +62,7 @@ def test_key_on_a_disk_without_permissions_keeps_working_with_a_warning(tmp_path
         Path, "stat", lambda path, **how: os.stat_result((real(path, **how)[0] | 0o777, *real(path, **how)[1:]))
     )
     assert own_key(tmp_path) == key
-    assert "no file permissions" in key_exposure_warning(tmp_path)
+    assert "does not support file permissions" in key_exposure_warning(tmp_path)
     assert next(check_folder(tmp_path)).level != "ok"
 
 

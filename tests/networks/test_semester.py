@@ -122,7 +122,7 @@ def _second_week(semester):
         asks(phone, name)
     classmate.picture("semester-digits")
     semester.others_send("claim")
-    teacher.type("/class admit", "Admitted, without earlier private messages")
+    teacher.type("/class admit", "Admitted, without access to earlier private messages")
     for phone in asking.values():
         phone.is_in("# geral")
     semester.others_send("publish", channel="geral", message="voltei")

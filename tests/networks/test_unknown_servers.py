@@ -22,7 +22,7 @@ VOTERS = ("s1", *CABLES)
 ROUNDS = min(repetitions(1), 20)
 """A round takes about 14 s, and has only six ways to go."""
 TIME = r"since \d\d:\d\d:\d\d"
-MAJORITY = re.compile(r"A majority is 2 of 3|at least 2 of 3 disks(\. It is| and) committed|✓ ≥ 2 of 3")
+MAJORITY = re.compile(r"A majority (is|requires) 2 of 3|at least 2 of 3 disks(\. It is| and) committed|✓ ≥ 2 of 3")
 """What a majority is, and that a commit has had one, holds whoever answers now."""
 
 

@@ -203,12 +203,12 @@ def _has_no_spare(truth, _subject):
     return len(truth.close) <= truth.majority
 
 
-@claim("A majority is COUNT of COUNT NOUN")
+@claim("A majority requires COUNT of COUNT NOUN")
 def _is_majority(truth, _subject, majority, total):
     return (int(majority), int(total)) == (truth.majority, len(truth.voters))
 
 
-@claim("A majority is \\d+ of COUNT NOUN, but the largest connected group has COUNT")
+@claim("A majority requires \\d+ of COUNT NOUN, but the largest connected group has COUNT")
 def _is_largest_group(truth, _subject, total, count):
     return counts_contact(truth, count, total)
 

@@ -84,7 +84,7 @@ def test_members_can_be_changed_at_the_prompt(four):
     finished = run("chat", "--lang", "en", "--broker", four.broker, "--reference", four.reference, commands=commands)
     assert "voters 3" in finished.stdout
     assert finished.returncode == 1
-    assert finished.stderr.count("No server in this cluster has the name or rank s9") == 2
+    assert finished.stderr.count("No server with the name or rank s9") == 2
 
 
 def test_missing_cluster_gives_a_clear_error():

@@ -91,7 +91,7 @@ def test_move_in_other_letters_keeps_only_the_case_of_its_text():
         ("Oi", "Oi\nleave ana", "line 6: .* only one of these"),
         ("Oi", "Oi\nrequest ana broker x", "line 6: .* only one of these"),
         ("Oi", "Oi" + "\nreply s1" * 30, "line 35: .* at most 30 moves"),
-        ("got s1 1", "stored", "line 8: .* check counts"),
+        ("got s1 1", "stored", "line 8: counts such as .* work only in"),
         ("request ana s1 Oi", "", "line 10: .* need a `sandbox`"),
     ],
     ids=["name", "text", "mixed", "targets", "many", "fact", "empty"],

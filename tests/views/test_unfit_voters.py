@@ -39,8 +39,12 @@ def ranked_view(**told):
         ({"handicaps": SLOW_S3}, f"s3 is still the coordinator, but {REASON}", True),
         ({"handicaps": SLOW_S3}, "The chat works, but slowly.", True),
         ({"handicaps": {"s1": {"cause": "majority"}}}, "s1 is unfit: it cannot reach a majority.", True),
-        ({"coordinator": "s2", "handover_delay": 20.0}, "s3 has a higher rank, and takes over after 20 s", False),
-        ({"coordinator": "s2", "preempt": False}, "s3 has a higher rank, but handovers are turned off.", False),
+        (
+            {"coordinator": "s2", "handover_delay": 20.0},
+            "s3 has a higher rank, and will take over once it has been healthy for 20 s",
+            False,
+        ),
+        ({"coordinator": "s2", "preempt": False}, "s3 has a higher rank, but coordinator handover is disabled.", False),
         ({"handicaps": {"s3": 7}}, "The chat works: 3 of 3", False),
     ],
 )
@@ -113,7 +117,7 @@ def test_journal_of_version_6_explains_a_handover_by_its_measurement(journal):
     assert header.version == 6
     assert steps[:2] == [
         "s3 is unfit: its disk is slow (470 ms/write, 15 ms elsewhere)",
-        "s3 offers its role to s2, the highest-ranked server that is ready",
+        "s3 offers the coordinator role to s2, the highest-ranked server that is ready",
     ]
     assert steps[-1] == "s2 is the coordinator in epoch 2.s2"
 

@@ -373,7 +373,7 @@ _OFFLINE_FLAGS = (
         "--data",
         "FOLDER",
         types.folder,
-        N_("folder of the cluster, or of a standalone server"),
+        N_("folder of the cluster, or of a separately started server"),
     ),
     JSON,
 )
@@ -773,7 +773,7 @@ COMMANDS = (
               N_("your solution to an exercise, or a class's files, folders or zips (default: test Coreto's servers)"),
               nargs="*", default=()),
         value("--seeds", "A-B", types.seeds,
-              N_("seeds to test (default: 0-99, or 0-199 for an exercise); with one seed, your print() works")),
+              N_("seeds to test (default: 0-99, or 0-199 for an exercise); a single seed shows print() output")),
         SERVERS,
         value("--jobs", "N", types.jobs, N_("number of processes (default: 1, or all cores for an exercise)")),
         switch("--check-determinism", N_("test each seed twice and compare the results")),

@@ -131,7 +131,10 @@ def start_seqs(after: object, topics: list[str]) -> dict[str, int]:
         seq = _seq(after)
         if seq and len(topics) > 1:
             raise ArgumentError(
-                _("Each channel has its own sequence numbers: `after` must be a dictionary from names to seqs, or 0.")
+                _(
+                    "Each channel has its own sequence numbers: `after` must be 0, or a dictionary that maps channel "
+                    "names to sequence numbers."
+                )
             )
         return dict.fromkeys(topics, seq)
     seqs = {stored_name(str(name)): _seq(seq) for name, seq in after.items()}

@@ -597,8 +597,8 @@ class Client:
 
     def _safe_retry_text(self, request_id: str) -> str:
         return _(
-            "{address} did not confirm in time. The request may have been carried out, or may still be: repeat the "
-            "call with `id={id}` (the error's `id`), so that the message is stored only once.",
+            "{address} did not confirm in time, but the request may still take effect or already have done so. Retry "
+            "with `id={id}` (the error's `id`), so that the message is stored only once.",
             address=self.address,
             id=repr(request_id),
         )

@@ -168,8 +168,8 @@ def _address_for_key(address: str, key: ClusterKey | None) -> str:
         return inner_address(address, key)
     except ValueError:
         error_text = _(
-            "The port in {address} is too high, because connections with the cluster key use the port {step} above "
-            "it: give that server a lower port.",
+            "The port in {address} is too high, because connections with the cluster key use that port number plus "
+            "{step}: give the server a lower port.",
             address=address,
             step=PEER_PORT_STEP,
         )
@@ -272,7 +272,7 @@ def _no_answer_error(address: str) -> UnreachableError:
         usable_advice(
             _(
                 "No response from {address}: is the program running there? Choose another address with --host, or "
-                "with the option for that program.",
+                "with a specific option such as --reference.",
                 address=address,
             ),
             _("No response from {address}: is the program running there?", address=address),

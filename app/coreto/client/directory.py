@@ -71,8 +71,8 @@ class Directory:
         if previous and _is_of_other_cluster(server_list, previous):
             self.on_other_cluster(
                 _(
-                    "A different cluster is now running at {address}, for example a restored copy. New messages go "
-                    "only to that one, and it may lack earlier messages.",
+                    "A different cluster, such as a restored copy, is now running at {address}. New messages go only "
+                    "to this cluster, which may lack earlier messages.",
                     address=broker,
                 )
             )

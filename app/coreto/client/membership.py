@@ -201,7 +201,7 @@ class Membership:
             return _refusal_with_code(self._why_no_coordinator(members.listed) or "no_coordinator")
         if is_running:
             message = _(
-                "{name} is listed, but the coordinator cannot reach it: it has stopped, is cut off, or is not a "
+                "{name} is listed, but the coordinator has not heard from it: it has stopped, is cut off, or is not a "
                 "Coreto server.",
                 name=name_or_rank,
             )
@@ -209,8 +209,8 @@ class Membership:
         names = ", ".join(members.names)
         return RefusedError(
             _(
-                "No server in this cluster has the name or rank {name}, unless it is a stopped learner. The servers "
-                "are: {names}.",
+                "No server with the name or rank {name} was found in this cluster. The servers are: {names}. Stopped "
+                "learners are not listed.",
                 name=name_or_rank,
                 names=names,
             ),

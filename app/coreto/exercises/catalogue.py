@@ -382,8 +382,8 @@ _IN_ORDER = (
             _PARTITIONS,
         ),
         blind_spot=N_(
-            "This judge sees only the chat, so it often misses election bugs, such as a vote that is forgotten or "
-            "counted twice. The majority-election exercise tests elections more thoroughly."
+            "This exercise checks only the chat, so it often misses election bugs, such as a vote that is forgotten "
+            "or counted twice. The majority-election exercise tests elections more thoroughly."
         ),
         aimed_runs=((), (draw_strikes,), (draw_strikes, draw_scattering), (draw_strikes,) * 2),
     ),

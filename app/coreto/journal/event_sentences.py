@@ -26,7 +26,7 @@ UNFIT_REASONS = {
 }
 """For `FitnessChanged.handicap`."""
 ROLE_REASONS = {
-    "handover": N_("the coordinator hands over"),
+    "handover": N_("the coordinator is handing over its role"),
     "unopposed": N_("it won the pre-vote"),
     "promised": N_("it has the promises of a majority, and adopts the most complete log"),
     "established": N_("the noop is committed by a majority"),
@@ -108,11 +108,11 @@ INVARIANTS = {
     "C1": N_("a coordinator committed an entry before a majority had stored it in that epoch"),
     "D1": N_("a server acted in an epoch before storing it on disk"),
     "D5": N_("a server discarded entries that may be committed"),
-    "D6": N_("a server skipped the check for an old copy of a disk"),
+    "D6": N_("a server did not check whether its disk had been restored from an old copy"),
     "M2": N_("a server changed the voters unsafely, or used the wrong ones"),
     "P1": N_("a candidate reused an epoch or used another server's"),
     "P2": N_("a server's vote contradicts its promise or its log"),
-    "P3": N_("a candidate won without a majority, or without that majority's best log"),
+    "P3": N_("a candidate won without a majority, or without adopting the most up-to-date log among its voters"),
     "ReadIndex": N_("a linear read was answered before a majority had confirmed the coordinator"),
 }
 """Sentences for the invariants and step checks of replication.md §13. For one without, its code is shown instead."""

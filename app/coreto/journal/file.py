@@ -133,9 +133,7 @@ class JournalFile:
     def _fail(self, error: OSError) -> None:
         with contextlib.suppress(OSError):  # closing writes the buffer, which fails again
             self._file.close()
-        self._report_error(
-            _("The journal {file} can no longer be written: {reason}", file=self._path, reason=error.strerror)
-        )
+        self._report_error(_("The journal {file} cannot be written: {reason}", file=self._path, reason=error.strerror))
 
 
 def read_journal(path: Path) -> tuple[Header, list[Event]]:

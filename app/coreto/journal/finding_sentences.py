@@ -38,7 +38,7 @@ FINDINGS = {
     ),
     "not_a_subscription": N_("{peer}'s PUB socket dropped a message from {host} because it was not a subscription."),
     "not_forwarded": N_(
-        "{host} receives subscriptions but does not forward them, so {publisher}'s {socket} socket drops every "
+        "{host} receives subscriptions but does not forward them, so the {socket} socket on {publisher} drops every "
         "publication."
     ),
     "slow_joiner": N_(
@@ -46,13 +46,13 @@ FINDINGS = {
         "every publication until the subscriptions have reached it."
     ),
     "no_body": N_(
-        "{host} published only the topic “{topic}”, without a body, {count} times. If each body followed as a second "
-        "message, its {socket} socket dropped it, because it does not begin with the topic."
+        "{host} published the topic “{topic}” without a body {count} times. If the bodies were sent as separate "
+        "messages, the {socket} socket dropped them because they did not begin with the topic."
     ),
     "no_publication": N_(
-        "{host} subscribed to “{topic}”, but {publisher}'s {socket} socket sent nothing. There are three possible "
-        "causes: it published before the subscription arrived, its messages do not begin with the topic, or it "
-        "published nothing."
+        "{host} subscribed to “{topic}”, but the {socket} socket on {publisher} sent nothing. There are three "
+        "possible causes: it published before the subscription arrived, its messages do not begin with the topic, or "
+        "it published nothing."
     ),
     "queue_full": N_(
         "{peer} reads more slowly than {host} publishes. {host}'s {socket} socket drops publications once its queue "
@@ -115,7 +115,7 @@ _CAUSES = {
         "topic would get no body."
     ),
     ("no_publication", "all"): N_(
-        "{host} subscribed to everything, but {publisher}'s {socket} socket sent nothing. There are two possible "
+        "{host} subscribed to everything, but the {socket} socket on {publisher} sent nothing. There are two possible "
         "causes: it published before the subscription arrived, or it published nothing."
     ),
     ("no_publication", "closed"): N_(
@@ -123,8 +123,8 @@ _CAUSES = {
         "anything, that socket dropped it."
     ),
     ("queue_full", "proxy"): N_(
-        "{host}'s {socket} socket did not send {count} of the {total} publications that arrived for {peer}. Either "
-        "its queue was full or stuck, or {host} did not pass them on."
+        "{host} received {total} publications meant for {peer}, but its {socket} socket did not send {count} of them. "
+        "The socket's queue may have been full or stuck, or {host} may not have forwarded them."
     ),
     ("queue_full", "numbers"): N_(
         "Judging by their sequence numbers, {count} of {total} publications from {host} to {peer} are missing. Unless "
@@ -159,12 +159,12 @@ _LOCATIONS = {
     "no_subscription": (N_("{peer}'s {socket} socket drops every publication for this subscriber."),),
     "wrong_topic": (
         N_(
-            "For {requests} of these requests, either {publisher}'s {socket} socket dropped a publication with a "
+            "For {requests} of these requests, either the {socket} socket on {publisher} dropped a publication with a "
             "different prefix, or nothing was published, for example because the request was rejected."
         ),
         N_(
-            "Either nothing was published for this subscription, or {publisher}'s {socket} socket dropped publications "
-            "with a different prefix."
+            "Either nothing was published for this subscription, or the {socket} socket on {publisher} dropped "
+            "publications with a different prefix."
         ),
     ),
     "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
@@ -212,8 +212,8 @@ _FIXES = {
     ),
     "prefix_topic": (
         N_(
-            "A subscription matches every topic that begins with it. End topics with a separator, or make {host} "
-            "compare the whole topic."
+            "Subscriptions match topics by prefix. End each topic with a separator, or make {host} compare the whole "
+            "topic."
         ),
     ),
     "unresolved": (
@@ -295,7 +295,9 @@ _FIXES = {
     ),
     "two_coordinators": (N_("Make every server subscribe to the announcements and accept the announced coordinator."),),
     "no_heartbeat": (N_("Make {host} keep sending heartbeats for as long as it runs."),),
-    "unheard": (N_("If someone should have received it, compare this topic with the subscriptions."),),
+    "unheard": (
+        N_("If a subscriber should have received this publication, compare its topic with the subscribed topics."),
+    ),
     "clock_fell": (N_("Keep one counter for the whole program, and never assign it a lower value."),),
     "clock_ignored": (
         N_("When a message arrives, set the counter to the larger of its current value and the received one."),

@@ -22,8 +22,8 @@ class MovedError(ExplainedError):
     def __init__(self) -> None:
         super().__init__(
             _(
-                "Coreto was moved or replaced while it was running, and this needs its files: put it back at {path}, "
-                "or quit and start it again.",
+                "Coreto was moved or replaced while it was running, and cannot load its own files: put it back at "
+                "{path}, or quit and start it again.",
                 path=sys.executable,
             )
         )

@@ -16,8 +16,8 @@ from coreto.net.sockets import AddressError, Context, Guard, Socket, bind, bind_
 from coreto.texts import N_
 
 NO_PEER_PORT = N_(
-    "The port for the other servers ({step} above that of {address}) is not available: choose another address "
-    "with {flag}."
+    "The port for connections from other servers (the port in {address} plus {step}) is not available: choose another "
+    "address with {flag}."
 )
 PORT_TRIES = 20
 """Maximum attempts to find two free ports."""

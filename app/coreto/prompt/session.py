@@ -589,7 +589,7 @@ class ChatSession:
             self._subscribe_again()
         self.notices.compare(former_view, view, is_reported=is_reported)
         if self.control is not None and view.state.has_name_requests and not former_view.state.has_name_requests:
-            self.notices.add(_("Somebody who has lost their code is asking for their name: type /class requests."))
+            self.notices.add(_("Somebody is asking for a name without its code: type /class requests."))
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""

@@ -103,7 +103,7 @@ def messages_in(stage: Stage, arguments: list[str]) -> list[QueuedMessage]:
         nth = int(number_in(arguments[3], NTH_MAX))
         messages = messages[nth - 1 : nth] if nth else []
     if not messages:
-        stage.say(N_("no such message is in transit"))
+        stage.say(N_("no such message is on its way"))
     return messages
 
 

@@ -73,7 +73,7 @@ def format_of(plan: str) -> int:
         return 1
     if match[1] not in map(str, range(1, FORMAT + 1)):
         reason = _(
-            "the lesson has format {number}, and this Coreto reads format {known}: use a newer Coreto",
+            "the lesson uses format {number}, but this version of Coreto reads format {known}: update Coreto",
             number=excerpt(match[1]),
             known=FORMAT,
         )

@@ -174,7 +174,7 @@ def _card_ending(section: list[Block]) -> tuple[int, CardResult]:
     texts = [block for block in section if block.kind == "text"]
     for block in texts:
         if block.text.startswith(">"):
-            raise UnreadableError(_("put the lines of an action between two lines of ```"), block.line)
+            raise UnreadableError(_("put the action in a code block, fenced with ```"), block.line)
     results = [(block.line, result) for block in texts if (result := card_result(block))]
     if len(results) > 1:
         second_line, _second_result = results[1]
@@ -243,23 +243,34 @@ def read_fact(number: int, line: str, version: int) -> Fact:
 
 def _facts(lines: list[NumberedLine], card: Card, version: int) -> tuple[Fact, ...]:
     if len(lines) > FACTS_MAX:
-        raise UnreadableError(_("a check can have at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number)
+        raise UnreadableError(
+            _("a `check` block can have at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX].number
+        )
     facts = tuple(read_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
         if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
             raise UnreadableError(_("`vector` needs a sandbox in the Vector clocks tab"), number)
         if (fact.kind in COUNTS) != (card.lens in SOCKET_LENSES):
             raise UnreadableError(
-                _("the Sockets and Bytes tabs only check counts such as `got ana 1`, and no other tab can"), number
+                _(
+                    "counts such as `got ana 1` work only in the Sockets and Bytes tabs, and those tabs accept no "
+                    "other checks"
+                ),
+                number,
             )
         if fact.kind not in ("vector", *COUNTS) and (card.script or card.moves):
-            raise UnreadableError(_("a check applies to the cluster, not to a sandbox or a script"), number)
+            raise UnreadableError(
+                _("this `check` line applies only to the cluster, not to a sandbox or a script"), number
+            )
         if fact.choice is not None and fact.choice >= len(card.choices):
             raise UnreadableError(_("the card has no choice {letter}", letter=line[0].upper()), number)
     # If only wrong choices had facts, the right answer would be revealed without a test of what it predicts.
     checked = {fact.choice for fact in facts} - {None}
     if card.answer is not None and checked and card.answer not in checked:
-        reason = _("the answer is {letter}, but no line of the check begins with it", letter=LETTERS[card.answer])
+        reason = _(
+            "the answer is {letter}, but no line of the `check` block begins with that letter",
+            letter=LETTERS[card.answer],
+        )
         raise UnreadableError(reason, lines[0].number)
     return facts
 
@@ -285,7 +296,7 @@ def _moves(lines: list[NumberedLine], lens: str) -> tuple[str, ...]:
         elif not _LAMPORT_MOVE.fullmatch(move):
             reason = _("the moves are `event ana`, `send ana bia` and `deliver ana bia`, for ana, bia and caio")
         elif in_flight[people] < 0:
-            reason = _("no such message is in transit")
+            reason = _("no such message is on its way")
         if reason:
             raise UnreadableError(reason, number)
     return tuple(moves)
@@ -298,7 +309,9 @@ def _script(lines: list[NumberedLine], lens: str, check: LineValidator) -> str:
     number, text = lines[-1]
     line = " ".join(text.lower().split())
     if len(lines) > 1 or lens not in ("log", "election") or not re.fullmatch(r"[\w-]+ [1-9][0-9]?", line):
-        reason = _("a card in Log or Election can show one script and its chapter, as in `figure-8 3`")
+        reason = _(
+            "a card for the Log or Election tab can show one script: give its name and chapter, as in `figure-8 3`"
+        )
     else:
         reason = check("script", line)
     if reason:

@@ -171,7 +171,8 @@ def _warnings(blocks: list[Block], on_cards: list[Block], version: int) -> tuple
     if not too_new_lines:
         return ()
     reason = _(
-        "roles in braces, checks and reasons are read as plain text unless the file begins with {line}",
+        "roles in braces, `check` blocks and answer explanations are treated as plain text unless the file begins "
+        "with {line}",
         line=f"`<!-- lesson format {max(too_new_lines.values())} -->`",
     )
     return ((min(too_new_lines), reason),)

@@ -51,7 +51,7 @@ class MonitoringSink:
         try:
             file = JournalFile(path, self._header, self._alarm)
         except OSError as error:
-            self._alarm(_("The journal {file} can no longer be written: {reason}", file=path, reason=error.strerror))
+            self._alarm(_("The journal {file} cannot be written: {reason}", file=path, reason=error.strerror))
             return
         for event in ring.events():
             file.record(event)

@@ -61,7 +61,7 @@ def read_file(path: Path, bytes_max: int, fallback_encoding: str = "") -> str:
     with path.open("rb") as file:
         raw = file.read(bytes_max + 1)
     if raw.startswith(_DOCUMENTS):
-        raise UnreadableError(_('the file is a document: save it again with "Save as", as plain text'))
+        raise UnreadableError(_('the file is a formatted document: use "Save as" to save it as plain text'))
     if len(raw) > bytes_max:
         raise UnreadableError(_("the file is larger than {limit} bytes", limit=bytes_max))
     encoding = encoding_of(raw)

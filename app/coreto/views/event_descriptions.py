@@ -86,7 +86,9 @@ SENTENCES: dict[Variant, str] = {
     ),
     (ev.HandoverChanged, "asked"): N_("{asker} asks to take over: it has a higher rank, and its log is up to date"),
     (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker} and stops accepting writes"),
-    (ev.HandoverChanged, "offered"): N_("{who} offers its role to {asker}, the highest-ranked server that is ready"),
+    (ev.HandoverChanged, "offered"): N_(
+        "{who} offers the coordinator role to {asker}, the highest-ranked server that is ready"
+    ),
     (ev.HandoverChanged, "told"): N_("{who} asks {asker}, whose log is complete, to run for coordinator now"),
     (ev.HandoverChanged, "in_vain"): N_("{who} stays coordinator: {asker} did not take over in time"),
     (ev.FitnessChanged, ""): N_("{who} has recovered"),
@@ -105,14 +107,14 @@ SENTENCES: dict[Variant, str] = {
     ),
     (ev.SnapshotChanged, "progress"): N_("{who} has {kilobytes} kB of the snapshot, and the log up to entry {index}"),
     (ev.SnapshotChanged, "installed"): N_(
-        "{who} installs the snapshot from {source}, which has the state after entry {index}, and applies the rest"
+        "{who} installs the snapshot from {source}, which covers entries up to {index}, and applies the later entries"
     ),
     (ev.SnapshotChanged, "abandoned"): N_("{who} drops the snapshot from {source} and applies the log: {why}"),
     (ev.VoterMissing, ""): N_("{voter} has not answered the coordinator for a minute"),
     (ev.ServerLost, ""): N_("the broker no longer sends requests to {who}: {why}"),
     (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
     (ev.BrokerOpened, ""): N_("the broker starts forwarding writes at log entry {start}"),
-    (ev.MembersChanged, ""): N_("{who} proposes the voters {voters}"),
+    (ev.MembersChanged, ""): N_("{who} proposes a new set of voters: {voters}"),
     (ev.PublicationsReceived, ""): N_("{who} receives message {span} on topic {topic}"),
     (ev.PublicationsReceived, "more"): N_("{who} receives messages {span} on topic {topic}"),
     (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),
@@ -171,7 +173,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.HandoverChanged, "waits_longer"): (N_("waits to take over"), "{time}"),
     (ev.HandoverChanged, "asked"): (N_("{asker} asks"), N_("to take over")),
     (ev.HandoverChanged, "agreed"): (N_("agrees to hand over"), N_("to {asker}")),
-    (ev.HandoverChanged, "offered"): (N_("offers its role"), N_("to {asker}")),
+    (ev.HandoverChanged, "offered"): (N_("offers handover"), N_("to {asker}")),
     (ev.HandoverChanged, "told"): (N_("hands over"), N_("to {asker}")),
     (ev.HandoverChanged, "in_vain"): (N_("gave up waiting for"), "{asker}"),
     (ev.FitnessChanged, ""): (N_("recovered"),),

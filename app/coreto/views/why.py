@@ -123,7 +123,8 @@ def why_no_coordinator(events: Sequence[Event]) -> tuple[str, Chain]:
 def explain_equal_epoch_numbers(earlier_coordinator: str, later_coordinator: str, number: int) -> str:
     """Explain why two coordinators, one after the other, show the same number."""
     return _(
-        "An epoch is a number and the server that proposed it: epoch {latter} comes after epoch {former}.",
+        "An epoch is identified by a number and the server that proposed it: epoch {latter} comes after epoch "
+        "{former}.",
         former=epoch_name(number, earlier_coordinator),
         latter=epoch_name(number, later_coordinator),
     )
@@ -206,7 +207,10 @@ def _why_announced(events: Sequence[Event]) -> tuple[str, Chain]:
         for event in events
         if event.time >= since and (isinstance(event, LIFECYCLE_EVENTS) or event in changes[-2:])
     ]
-    sentence = _("The latest announcement names {who}. What was seen:", who=changes[-1].coordinator)
+    sentence = _(
+        "According to the latest announcement, {who} is the coordinator. The traffic shows:",
+        who=changes[-1].coordinator,
+    )
     return sentence, chain[-_CHAIN_EVENTS_MAX:]
 
 

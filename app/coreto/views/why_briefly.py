@@ -93,7 +93,9 @@ def order_briefly(steps: Sequence[Step]) -> list[Step]:
         brief.append((sends[0], _("{who} adds the entry to its log, and sends it to {names}", who=writer, names=names)))
         if receipts:
             names = _names(event.peer for event in receipts)
-            brief.append((receipts[-1], _("{who} learns that it is on disk at {names}", who=writer, names=names)))
+            brief.append(
+                (receipts[-1], _("{who} learns that the entry was stored by {names}", who=writer, names=names))
+            )
     if commit is not None:
         brief.append((commit, _("{who} applies the entry: a majority has stored it", who=writer)))
     if replies:

@@ -145,8 +145,8 @@ def test_text_is_erased_from_the_files_of_the_first_version(tmp_path, read_all):
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [
-        (["--yes"], "Say what to erase"),
-        ([SECRET, "--user", "bia", "--yes"], "Say what to erase"),
+        (["--yes"], "Specify what to erase"),
+        ([SECRET, "--user", "bia", "--yes"], "Specify what to erase"),
         (["--user", "nobody", "--yes"], "no message or topic"),
         (["--entry", "1", "--yes"], "no message or topic"),
         ([" ", "--yes"], "no message or topic"),

@@ -27,7 +27,7 @@ def test_lesson_is_played_to_its_end():
     finished = run("play", LESSON, "--lang", "en", commands="\n" * 3 + "next 100\n")
     assert finished.returncode == 0
     assert "s1 gets append" in finished.stdout
-    assert "The script ends here. Its rule: A shorter message never shortens a log." in finished.stdout
+    assert "The script ends here. The rule it teaches: A shorter message never shortens a log." in finished.stdout
 
 
 def test_lesson_shows_a_violation_if_its_protocol_rule_is_removed():

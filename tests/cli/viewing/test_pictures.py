@@ -108,7 +108,7 @@ def test_journal_is_exported_for_shiviz_and_as_json_lines(run, tmp_path):
         (("diagram", KILL, "--around", "kill", "--last", "3"), 2, "not allowed"),
         (("diagram", KILL, "--svg", "/nowhere/at/all.svg"), 1, "cannot be written"),
         (("plot", PLOT, "--only", "moods"), 2, "There is no moods"),
-        (("plot", str(PICTURES / "plot-clocks.jsonl"), "--only", "latency"), 1, "no events about this"),
+        (("plot", str(PICTURES / "plot-clocks.jsonl"), "--only", "latency"), 1, "no events for this"),
         (("export", "pdf", KILL), 2, "pdf"),
         (("diagram",), 2, "FILE"),
     ],

@@ -9,7 +9,7 @@ VOTERS = {"s1": "tcp://10.0.0.1:5601", "lab-02": "tcp://10.0.0.2:5610", "lab-03"
 
 def test_shared_folder_on_the_machine_of_another_voter_gives_a_warning():
     warning = gathered_votes_warning(VOTERS, {"s1", "s2", "s3"}, lambda host: host == "10.0.0.2")
-    assert "2 of the 3 votes now (lab-02, s1)" in warning
+    assert "2 of the 3 voters (lab-02, s1)" in warning
 
 
 @pytest.mark.parametrize(("folder_names", "own_host"), [((), "10.0.0.2"), (("s1",), "10.0.0.1"), (("s1",), "10.0.0.9")])

@@ -115,7 +115,7 @@ class Teacher(Model):
         machine.note(f"  # {machine.unread.strip()}")
         machine.require_unchanged(before)
         machine.command = former
-        if advised := re.search(r"If they have new addresses, restart them with --host ([\d.]+\d)", machine.unread):
+        if advised := re.search(r"If their addresses changed, restart them with --host ([\d.]+\d)", machine.unread):
             self.introduce_servers(advised[1])
         return False
 

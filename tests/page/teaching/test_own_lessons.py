@@ -80,7 +80,7 @@ def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
 @pytest.mark.parametrize(
     ("old", "new", "line", "cause"),
     [
-        ("format 3", "format 5", 1, "use a newer Coreto"),
+        ("format 3", "format 5", 1, "update Coreto"),
         ("ainda tem", "ainda\0tem", 13, "has a NUL character"),
         ("A · Log", "A · Sockets", 21, "the first line must be `<!-- lesson format 4 -->`"),
         ("A: stored", "A: author ana", 17, "the first line must be `<!-- lesson format 4 -->`"),
@@ -89,7 +89,7 @@ def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
         ("Dois.", "{#minority}", 35, "only be used on a card"),
         ("A: stored", "A: kept", 17, "each line of a check must look like"),
         ("A: stored", "A: disks {majority}", 17, "each line of a check must look like"),
-        ("A: stored", "B: stored", 17, "no line of the check begins with it"),
+        ("A: stored", "B: stored", 17, "no line of the `check` block begins with that letter"),
         ("B: refused", "C: refused", 18, "no choice C"),
         ("- B:", "- C:", 9, "in this order"),
         ("- B: Não", "", 8, "at least two choices"),
@@ -104,7 +104,7 @@ def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
         ("### Ele volta.", "Ele volta.", 31, "no card was started with `### `"),
         ("### O {follower} morre", "## O {follower} morre", 21, "no card was started with `### `"),
         ("/restart {down}\n```", "/restart {down}", 27, "never closed"),
-        ("```\n> /restart {down}\n```", "> /restart {down}", 27, "between two lines"),
+        ("```\n> /restart {down}\n```", "> /restart {down}", 27, "in a code block, fenced with"),
         ("```\n> /restart {down}", "```sandbox\nheal", 28, "have a sandbox"),
         (
             "```\n> /restart {down}\n```\n\n**Log",
@@ -128,7 +128,7 @@ def test_mistake_is_named_with_its_file_and_line(tmp_path, old, new, line, cause
     ("content", "cause"),
     [
         (b"", "title"),
-        (b"PK\x03\x04", "is a document"),
+        (b"PK\x03\x04", "is a formatted document"),
         (b"#" * 100_001, "more than"),
         ("# é\n".encode() + b"\xff", "UTF-8"),
     ],

@@ -82,7 +82,7 @@ def test_teacher_decides_overrules_and_takes_back_and_a_second_run_keeps_it(brow
             expect(page.locator("td.decided")).to_have_count(4)
             page.get_by_role("link", name=HOSTILE).first.click()
             expect(page.locator("h3")).to_have_text(HOSTILE)
-            assert (page.locator("img").count(), page.title()) == (0, "The class")
+            assert (page.locator("img").count(), page.title()) == (0, "Class results")
             (out / "decisions.toml").write_text("result = ", "utf-8")
             page.locator("[data-rule=P30]").get_by_role("button", name="Award points (+1)").click()
             expect(page.get_by_role("alert")).to_contain_text("This decision was not saved.")

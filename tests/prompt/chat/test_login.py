@@ -224,7 +224,7 @@ def test_ignored_user_stays_ignored_after_a_restart(window, chat):
 def test_user_cannot_ignore_themselves(window):
     ana = window()
     shown(ana, "ana")
-    with pytest.raises(ChatError, match="This is you"):
+    with pytest.raises(ChatError, match="You can't ignore yourself"):
         shown(ana, "/ignore ana")
 
 
@@ -378,4 +378,4 @@ def test_second_user_at_the_same_prompt_has_their_own_conversations(window, chat
 
 
 def test_new_name_that_differs_from_another_only_in_case_gets_a_hint(window):
-    assert "Bia is a new user, different from bia. If that is you, type /login bia." in shown(window(), "Bia")
+    assert "Bia is a new user, not the same as bia. If you are bia, type /login bia." in shown(window(), "Bia")

@@ -58,7 +58,7 @@ def test_partition_is_followed_by_the_notice_of_who_is_cut_off(session, chat, co
     roles = tuple(RoleState(name) for name in ("s1", "s2", "s3"))
     control.telling = FaultsInForce(roles, Partition.read("s1 | s2,s3"))
     execute(session, "/partition s1 | s2,s3")
-    assert session.notices.take_news() == ["s1 is cut off: it cannot reach the coordinator."]
+    assert session.notices.take_news() == ["s1 is cut off: it has no contact with the coordinator."]
 
 
 def test_healing_names_the_roles_whose_faults_stay(session, control):
@@ -87,7 +87,7 @@ def test_kill_is_advised_only_while_a_majority_would_be_left(session, chat):
     chat.alive = ["s2", "s3"]
     footer = execute(session, "/hold-election").footer
     assert "/kill" not in footer
-    assert "might not be able to elect a coordinator" in footer
+    assert "may be unable to elect a new one" in footer
 
 
 def test_word_coordinator_stands_for_that_server(session):

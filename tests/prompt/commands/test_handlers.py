@@ -414,7 +414,7 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
     for line in ("/login ana", "/channel prova", "/join prova", "na sexta"):
         run(line)
     session.name_dialogue.is_with_person = True
-    assert "Type yes to delete it" in execute(session, "/delete prova").text
+    assert "Type yes to delete the channel" in execute(session, "/delete prova").text
     assert "prova" in chat.rooms
     execute(session, answer)
     assert ("prova" in chat.rooms) is is_kept
@@ -494,7 +494,7 @@ def test_search_says_if_it_shows_only_the_newest_matches(run, chat, message, mon
     assert run("/search nowhere") == "No message in geral contains these words."
     monkeypatch.setattr("coreto.prompt.commands.chat.SEARCH_RESULTS_MAX", 3)
     lines = run("/search needle").splitlines()
-    assert lines[0].startswith("The newest 3 messages found in geral.")
+    assert lines[0].startswith("The newest 3 matches in geral.")
     assert [line.split()[-2] for line in lines[-3:]] == ["84", "91", "98"]
 
 

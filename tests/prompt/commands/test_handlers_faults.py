@@ -52,7 +52,7 @@ def test_waiting_pause_is_reported_as_ended_only_by_a_cure_that_was_sent(session
         return {}
 
     monkeypatch.setattr(control, "ask", ask)
-    answer = "s1's pause was ended by a later command." if is_ended else Pause("s1").reply()
+    answer = "A later command ended the pause on s1." if is_ended else Pause("s1").reply()
     assert execute(session, "/pause s1") == Done(answer)
 
 
@@ -146,7 +146,7 @@ def test_page_command_requests_the_address_of_the_page(session, control):
 def test_person_is_asked_before_a_disk_that_the_majority_needs_is_blanked(session, control, answer, requests):
     session.name_dialogue.is_with_person = True
     session.chat.alive = ["s1", "s3"]
-    assert "may have the last copy" in execute(session, "/restart s1 --blank-disk").text
+    assert "may have the only copy" in execute(session, "/restart s1 --blank-disk").text
     assert control.asked == []
     execute(session, answer)
     assert control.asked == requests

@@ -73,11 +73,11 @@ def members(**hosts):
     [
         ({"s1": "lab-01", "s2": "lab-01", "s4": "lab-01"}, ""),
         ({"s1": "lab-01", "s2": "lab-02"}, "lab-01 (s1); lab-02 (s2)"),
-        ({"s1": "lab-01", "s2": "lab-02", "s3": "lab-03"}, "may be off at the same time: 1."),
+        ({"s1": "lab-01", "s2": "lab-02", "s3": "lab-03"}, "and no more than 1 of the others are off at once."),
         ({"s1": "lab-01", "s2": "lab-02", "a": "bag", "b": "bag", "c": "bag"}, "off or disconnected: bag (a, b, c)."),
         (
             {"s1": "lab-01", "s2": "lab-02", "s3": "lab-03", "s4": "lab-04", "s5": "lab-05"},
-            "may be off at the same time: 2.",
+            "and no more than 2 of the others are off at once.",
         ),
     ],
 )
@@ -151,7 +151,7 @@ def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     health = health_of(view_of(state))
     assert health.problems[0].startswith("no quorum: 1 of 3")
-    assert ("s2, s3 may be storing" in health.problems[-1]) == may_work
+    assert ("s2, s3 may still be storing" in health.problems[-1]) == may_work
     assert any("may be storing" in problem for problem in health.problems) == may_work
     assert ("the others may be storing" in health.verdict) == may_work  # the table names them
 
@@ -161,7 +161,7 @@ def test_status_speaks_of_an_only_voter_in_the_singular(request):
     activate("pt")
     request.addfinalizer(lambda: activate("en"))
     health = health_of(view_of(state))
-    assert "O único votante não responde. Se só a rede falhou, o outro lado pode" in health.verdict
+    assert "O único votante não responde. Se a falha for só de rede, os outros servidores podem" in health.verdict
     assert "s1 pode estar" in health.problems[-1]
 
 

@@ -26,7 +26,7 @@ ANSWERS = {
     "/channel @ana": "Channel names do not start with @: @ana is a person. To chat with them, type /join @ana.",
     "/rename bia": "The name bia is taken: choose another name.",
     "/delete nada": "There is no channel 'nada': type /channels to see all channels.",
-    "/ignore ana": "This is you: your own messages are always shown.",
+    "/ignore ana": "You can't ignore yourself: your own messages are always shown.",
     "/status s9": "No live server is called s9. Live servers: s1, s2, s3.",
     "/set-clock s1 ontem": "I can't read 'ontem' as a time: try 12:00:00, 2025-03-01T12:00:00 or `now`.",
     "/why me": f"You can ask about {WHY}. For example: /why coordinator",

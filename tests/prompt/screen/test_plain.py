@@ -85,4 +85,4 @@ def test_line_mode_says_that_a_code_stays_on_the_screen(session):
     for line in ("/login ana", "/protect", "/protect"):
         execute(session, line)
     assert session.name_dialogue.banner.endswith("(it stays on this screen)")
-    assert execute(session, "").text.startswith("The code stays on this screen")
+    assert execute(session, "").text.startswith("The code is still visible")

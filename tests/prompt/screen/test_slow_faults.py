@@ -37,6 +37,6 @@ def test_help_and_heal_begin_while_a_pause_waits_for_a_slow_disk(monkeypatch):
                 ana.types("/slow-disk s1 0\r/quit\r")
                 ana.leaves()
     screen = ana.screen.text()
-    before_answer, answer, _rest = screen.partition("s1's pause was ended by a later command.")
+    before_answer, answer, _rest = screen.partition("A later command ended the pause on s1.")
     assert answer, screen
     assert re.findall(r"^ana> /(\S+)", before_answer, re.MULTILINE)[1:5] == ["pause", "help", "heal", "resume"], screen

@@ -98,7 +98,7 @@ def test_cut_off_server_is_shown_without_an_injected_fault(session, chat):
     chat.hearing = {}
     session.refresh()
     notices = [notice.text for notice in session.notices.latest(9)]
-    assert notices == ["s1 is cut off: it cannot reach the coordinator.", "s1 is no longer cut off."]
+    assert notices == ["s1 is cut off: it has no contact with the coordinator.", "s1 is no longer cut off."]
 
 
 def test_status_of_an_external_server_is_not_shown_as_a_problem():

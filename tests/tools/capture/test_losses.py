@@ -185,7 +185,7 @@ def test_bare_topic_is_a_mistake_for_a_channel_and_else_may_be_a_signal(is_chann
         far.send(b"", msgpack.packb({"status": "OK"}))
         outlet.send(b"rain")
     assert brief(wire) == [("no_body", "alfa", 4)] * is_channel
-    assert any("fine for a signal" in line for line in tapped(wire).summary().unexamined) != is_channel
+    assert any("fine if no body was intended" in line for line in tapped(wire).summary().unexamined) != is_channel
 
 
 @pytest.mark.parametrize(

@@ -103,7 +103,7 @@ def test_any_name_and_remark_come_back(tmp_path_factory, text):
         (ENTRY.replace("P25", "P99"), "no rule P99"),
         (ENTRY.replace("group", "grupo"), "decisions.toml:"),
         (ENTRY + 'remark = "cut of', ":5: "),
-        ("PK\x03\x04", "is a document"),
+        ("PK\x03\x04", "is a formatted document"),
     ],
 )
 def test_bad_file_gets_one_sentence_and_is_never_written(out, capsys, text, cause):

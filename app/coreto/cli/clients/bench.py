@@ -177,7 +177,7 @@ def _table(figures: Sequence[Figure]) -> Rows:
     headings = [*figures[0].case, *metric_names, f"{main_metric} min", f"{main_metric} max", "sync_ms", "load", "steal"]
     rows = tuple(_row(figure, metric_names, main_metric) for figure in figures)
     title = _(
-        "Runs per median: {runs}. Rates are per second; latencies (p50 to max) are in milliseconds.",
+        "Median values (runs per case: {runs}). Rates are per second; latencies (p50 to max) are in milliseconds.",
         runs=_run_count(figures),
     )
     return Rows(title, tuple(Column(heading, heading) for heading in headings), rows)

@@ -111,5 +111,10 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
     if warning:
         say(warning)
     if folder.path != cluster_folder():
-        say(_('From now on, start this machine with `coreto up --data "{folder}"`.', folder=folder.path.absolute()))
+        say(
+            _(
+                'From now on, start Coreto on this machine with `coreto up --data "{folder}"`.',
+                folder=folder.path.absolute(),
+            )
+        )
     return tuple(server.address for server in live_servers)

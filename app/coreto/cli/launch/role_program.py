@@ -376,9 +376,9 @@ class _JoinedServer(_StandaloneRole):
             self._has_advised_take_over = True
             _print_with_time(
                 _(
-                    "The first machine ({first}) is unreachable from here, but may work for the others: check its "
-                    "screen. Meanwhile, try `coreto chat --host {host}`. If it is lost, the teacher should run "
-                    "`coreto up --take-over {host}` with the codes: see `coreto guide lab`.",
+                    "The first machine ({first}) is unreachable from here, but may still be running: check its "
+                    "screen. Meanwhile, try `coreto chat --host {host}`. If that machine is gone, the teacher should "
+                    "run `coreto up --take-over {host}` with the saved codes: see `coreto guide lab`.",
                     first=self._first_machine_host,
                     host=self._host_for_others(),
                 )

@@ -63,7 +63,7 @@ def require_default_folder(data: Path) -> None:
     if not data.exists() and (server_folders := default_server_folders()):
         raise FolderError(
             _(
-                "This machine only has data from standalone servers. Choose the folder with --data: {folders}",
+                "This machine only has data from separately started servers. Choose the folder with --data: {folders}",
                 folders=", ".join(f'"{folder}"' for folder in server_folders),
             )
         )
@@ -100,7 +100,7 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
     }
     names = ", ".join(server.name for server in manifest.servers)
     summary = _(
-        "{target} holds {names} of cluster {cluster}, {extent}.",
+        "{target} holds a copy of {names} from cluster {cluster}, {extent}.",
         target=target,
         names=names,
         cluster=manifest.cluster,
@@ -120,8 +120,9 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
 
 def _incomplete_copy_warning(absent_names: Sequence[str]) -> str:
     return _(
-        "This copy may lack acknowledged messages: any that {names} stored while the copied machine was off or cut "
-        "off. It is complete if /status showed no missing entries there, and nobody wrote afterwards.",
+        "This copy may lack acknowledged messages that {names} stored while the source machine was off or "
+        "disconnected. The copy is complete if /status showed no missing entries on that machine, and no messages "
+        "were sent afterwards.",
         names=", ".join(absent_names),
     )
 
@@ -168,8 +169,9 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
         if offline.has_stream:
             say(
                 _(
-                    "The new cluster keeps its log on the disks of its servers, and does not read the NATS stream. If "
-                    'the stream still works, `coreto move-log --to disk --data "{folder}"` loses nothing.',
+                    "The new cluster keeps its log on its servers' disks, and does not read the NATS stream. If the "
+                    'stream still works, use `coreto move-log --to disk --data "{folder}"` instead to keep every '
+                    "message.",
                     folder=data,
                 )
             )
@@ -237,7 +239,12 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
 def _move_log(options: argparse.Namespace, data: Path) -> int:
     with OfflineFolder(data) as offline:
         if offline.is_single:
-            raise CommandError(_("Only the log of `coreto up` can be moved: this folder belongs to a single server."))
+            raise CommandError(
+                _(
+                    "Only the log of a cluster started with `coreto up` can be moved: this folder belongs to a "
+                    "standalone server."
+                )
+            )
         to_disk = options.to == ("disk",)
         is_on_disk = not offline.cluster.stream.exists()
         # The log is already where the user wants it.
@@ -299,7 +306,7 @@ def _report_new_cluster(
             "copied to new servers: s1, s2 and so on."
         )
     else:
-        template = N_("{folder} now holds the new cluster {cluster} of {names}, {extent}.")
+        template = N_("{folder} now holds the new cluster {cluster} (servers: {names}), {extent}.")
     summary = _(
         template,
         folder=data,

@@ -40,8 +40,8 @@ def run_erase(options: argparse.Namespace) -> int:
     if sum(selector is not None for selector in selectors) != 1:
         raise CommandError(
             _(
-                "Say what to erase with exactly one of: some words of the text in quotes, --entry NUMBER, or --user "
-                "NAME."
+                "Specify what to erase in exactly one way: words from the message in quotes, --entry NUMBER, or "
+                "--user NAME."
             )
         )
     data = cluster_folder(options.data)
@@ -84,10 +84,10 @@ def run_erase(options: argparse.Namespace) -> int:
     names = [bootstrap_record.name for bootstrap_record in bootstrap_records]
     report = _json_report(data, count, bootstrap_records[0].cluster, names, last_index, deleted_paths)
     summary_lines = [
-        _("Texts erased in {folder}: {count}.", folder=data, count=count),
+        _("Messages and topics erased in {folder}: {count}.", folder=data, count=count),
         _(
-            "They are still in earlier backups, in exported files, and on other machines. Wipe each server on another "
-            "machine with `coreto reset --data FOLDER`; then it can join again."
+            "The erased text remains in earlier backups, in exported files, and on other machines. On those machines, "
+            "wipe each server with `coreto reset --data FOLDER` so that it can rejoin."
         ),
     ]
     return print_report(options, report, summary_lines)
@@ -145,8 +145,8 @@ def _no_match_error(offline: OfflineFolder) -> str:
 def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, deleted_paths: list[Path]) -> str:
     sentences = [
         _(
-            "Texts that will be erased for good: {count}. All other messages stay, in a NEW cluster that servers on "
-            "other machines must join again.",
+            "Messages and topics to be erased for good: {count}. All other messages are kept in a NEW cluster, which "
+            "the servers on other machines will have to join.",
             count=count,
         )
     ]
@@ -154,14 +154,16 @@ def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, delet
         sentences.append(
             _(
                 "{name}'s log ends at entry {last}: messages that only the other servers have stored are LOST. Run "
-                "the erase on the server that was most recently coordinator.",
+                "`coreto erase` on the most recent coordinator.",
                 name=best_server.bootstrap_record.name,
                 last=best_server.last.index,
             )
         )
     if deleted_paths:
         paths = ", ".join(map(str, deleted_paths))
-        sentences.append(_("These may contain the texts too, and will be deleted: {paths}.", paths=paths))
+        sentences.append(
+            _("These files and folders may also contain the text, and will be deleted: {paths}.", paths=paths)
+        )
     if any(map(has_other_files, deleted_paths)):
         sentences.append(_("Your own files in these folders are kept."))
     return " ".join(sentences)

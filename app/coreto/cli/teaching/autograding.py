@@ -71,7 +71,7 @@ class ResultFiles:
             if number in verdict.passed_levels:
                 yield Case(str(number), title, "ok")
             elif failure is None or verdict.result == "no verdict":
-                cause = failure.sentence if failure else _("Not judged, because the command was interrupted.")
+                cause = failure.sentence if failure else _("Not graded, because the command was interrupted.")
                 yield Case(str(number), title, "no verdict", cause, cause)
             elif verdict.failed_level in (None, number):
                 paragraphs = filter(None, (verdict.remark, verdict.explanation or failure.sentence))

@@ -172,7 +172,7 @@ def _entries(
         if ours.get(file.name) is OurFile.SOLUTION:
             yield Entry(hand_in, str(file.name), None, _("This is Coreto's worked solution."), OUR_SOLUTION)
         else:
-            remark = _("This is Coreto's starter, unchanged.") if file.name in ours else ""
+            remark = _("This is Coreto's starter file, unchanged.") if file.name in ours else ""
             yield Entry(hand_in, str(file.name), file, f"{remark} {file.warning}".strip())
     if own_candidates:
         return

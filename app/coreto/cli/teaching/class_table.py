@@ -153,7 +153,7 @@ def _judge_until_interrupted(
     except KeyboardInterrupt:
         if not finished:
             raise
-    failure = Failure(NOT_JUDGED, _("Not judged, because the command was interrupted."))
+    failure = Failure(NOT_JUDGED, _("Not graded, because the command was interrupted."))
     return [finished.get(file.name) or FileVerdict(file.name, failure=failure) for file in hand_ins], True
 
 
@@ -170,7 +170,11 @@ def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
     if assignment.exercise_file and most_fail_alike and not has_pass:
         file = assignment.exercise_file.path
         lines.append(
-            _("Nobody passed, and most failed in the same way. Check {file} with a correct solution.", file=file)
+            _(
+                "Nobody passed, and most failed in the same way. Test the exercise {file} with a solution known to be "
+                "correct.",
+                file=file,
+            )
         )
     return lines
 
@@ -237,7 +241,7 @@ def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -
         summary += " " + _("Nothing to judge: {count}.", count=counts[NO_SOLUTION])
     lines = [*_table_lines(rows, own), "", summary]
     if counts["failed"]:
-        lines.append(_("To see a failure step by step (extract a zip first):"))
+        lines.append(_("To see a failure step by step (unzip the submission first, if needed):"))
         lines.append("  " + simulate_command(_("FILE"), own))
     if skipped_names:
         lines += [
@@ -277,7 +281,7 @@ def _cells(row: Row) -> tuple[object, ...]:
     places = [f"{_(_HEADINGS[key])} {row[key]}" for key in ("level", "seed", "line") if row[key] is not None]
     failure = f"{', '.join(places)}: {row['sentence']}" if places else row["sentence"]
     if row["rule"] == EXERCISE_MISTAKE:
-        failure = _("Not judged, because the exercise has a mistake.")  # which is printed once, below the table
+        failure = _("Not graded, because the exercise itself has an error.")  # which is printed once, below the table
     return row["file"], row["exercise"], levels, messages, failure, row["hand_in"]
 
 

@@ -88,7 +88,13 @@ def _introduce_starter(path: Path, *, own: OwnExercise | None, is_written: bool)
     if is_written:
         _print(_("{file} is ready for you to edit. Your task is at the top of the file.", file=path))
     else:
-        _print(_("{file} already exists and was left unchanged. For a new starter, rename it first.", file=path))
+        _print(
+            _(
+                "{file} already exists and was left unchanged. To get a fresh starter file, rename the existing one "
+                "first.",
+                file=path,
+            )
+        )
     _print(_("To test it: {command}", command=simulate_command(path, own)))
     _print(_("What a node can do: {command}", command="coreto guide exercises"))
 
@@ -218,7 +224,7 @@ class _Session:
             return
         more_seeds = f"0-{self._seeds.stop * 10 - 1}"
         _print(_("You solved the {name} exercise.", name=self._exercise.name))
-        _print(_("To search longer: {command}", command=self._command("--seeds", more_seeds)))
+        _print(_("To test more seeds: {command}", command=self._command("--seeds", more_seeds)))
         if self._exercise.is_ours:
             _print(_("To compare with our solution: {command}", command=f"coreto guide {self._exercise.name}"))
 
@@ -246,7 +252,7 @@ class _Session:
     def _next_commands(self, explanation: Explanation) -> list[str]:
         lines = []
         if self._failed_seed is not None and not self._is_debugging:
-            lines += [_("To repeat it, with your print() and breakpoint():"), "  " + self._repeat_command()]
+            lines += [_("To repeat this run with print() and breakpoint() enabled:"), "  " + self._repeat_command()]
         if explanation.steps and self._options.page is None:
             page_command = self._repeat_command("--page", "failure.html")
             lines += [_("To see every variable after each of these steps:"), "  " + page_command]
@@ -285,7 +291,7 @@ class _Session:
             verdict.failure, verdict.explanation = self.explanation.failure, self.explanation.text()
             verdict.remark = " ".join(self._warnings)
         if self._failed_seed is not None:
-            advice = _("To repeat it, with your print() and breakpoint():")
+            advice = _("To repeat this run with print() and breakpoint() enabled:")
             verdict.explanation += f"\n\n{advice}\n  {self._repeat_command()}"
         self._result_files.write([verdict])
 
@@ -344,7 +350,7 @@ def _read_source(path: Path) -> str:
         if isinstance(error, FileNotFoundError) and path.stem.replace("_", "-") in EXERCISES:
             name = path.stem.replace("_", "-")
             sentence = _(
-                "There is no file {file}. `coreto learn {name}` writes {starter}.",
+                "There is no file {file}. To create {starter}, run `coreto learn {name}`.",
                 file=path,
                 name=name,
                 starter=EXERCISES[name].file_name,

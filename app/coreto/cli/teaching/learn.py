@@ -109,7 +109,7 @@ def _first_screen(path: list[Step]) -> Iterator[str]:
     yield _("Then take the lessons, in this order:")
     yield from (f"  {step.name:{longest}}  {step.title}" for step in lessons)
     yield ""
-    yield _("Take lessons in the web interface, under Learn, alone or with a class; this shows their plans.")
+    yield _("This command shows lesson plans. To take or teach a lesson, open Learn in the web interface.")
     yield _("For the puzzles, scenarios and exercises of each lesson, run `coreto learn all`.")
 
 
@@ -124,7 +124,7 @@ def _listed(path: list[Step], solved_names: set[str]) -> Iterator[str]:
             title = _("{title} (solved)", title=title)
         yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
     yield ""
-    yield _("Take lessons in the web interface, under Learn, alone or with a class; this shows their plans.")
+    yield _("This command shows lesson plans. To take or teach a lesson, open Learn in the web interface.")
     yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
     yield _("In a puzzle, one rule is off and you control the network: see Learn in the browser.")
     yield _("In an exercise you write the algorithm, and Coreto looks for its bugs: `coreto learn lamport`.")

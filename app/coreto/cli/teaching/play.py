@@ -259,7 +259,7 @@ class _Player:
             self._write(["", _("The script ends here, and no invariant was broken.")])
         elif self._game.steps[-1].broken is None:
             rule = self._lesson.rule.in_language(self._language)
-            self._write(["", _("The script ends here. Its rule: {rule}", rule=rule)])
+            self._write(["", _("The script ends here. The rule it teaches: {rule}", rule=rule)])
             self._write([_("Type `without` to see what happens without this rule.")])
 
     # Drawing.

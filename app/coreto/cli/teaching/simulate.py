@@ -38,7 +38,10 @@ def run_simulate(options: argparse.Namespace) -> int:
     if options.files:
         return _run_exercise(options)
     if options.class_csv is not None or options.due_exercise is not None:
-        sentence = _("--exercise and --csv need solutions to judge. Name a file, or a class: coreto simulate FOLDER")
+        sentence = _(
+            "--exercise and --csv need solutions to grade. Give a file, or a folder of submissions: coreto simulate "
+            "FOLDER"
+        )
         return fail(sentence, USAGE, as_json=options.json)
     if options.level is not None or options.page is not None:
         sentence = _("--level and --page are for an exercise. Name its file: coreto simulate FILE")

@@ -99,7 +99,9 @@ def run_folder(options: argparse.Namespace) -> int:
         _refuse_unwritable(options)
         gradebook = Gradebook(read_class(folder) if is_saved else _check_class(folder, outputs, options), outputs)
         if is_saved:
-            _progress_printer(options)(_("These are saved results. To check again, pass the submissions."))
+            _progress_printer(options)(
+                _("These are saved results. To check again, run the command on the original submissions.")
+            )
         gradebook.write(say)
     except _INPUT_ERRORS as error:
         return fail(str(error), USAGE, as_json=options.json)
@@ -194,7 +196,9 @@ def _judge_again(path: Path, options: argparse.Namespace) -> tuple[GroupResults,
     # Report each correction that matches nothing as an error in its file.
     if (settings_file := file_in(path, CORRECTIONS_FILE)).is_file():
         file = read_toml_file(settings_file)
-        problem = _('"What Coreto understood" has no such row, or the row cannot have this meaning')
+        problem = _(
+            'the table "What Coreto understood" has no such row, or the value of `meaning` is not valid for that row'
+        )
         file.refuse((("tap", *key.split("/", 1)), problem) for key in report.unmatched if key in corrections.by_row())
     return GroupResults(record.name or path.name, system=report), results_folder
 

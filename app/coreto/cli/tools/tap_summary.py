@@ -59,7 +59,7 @@ def _lines(summary: Summary) -> Iterator[str]:
         yield from _coverage_lines(summary)
     if summary.messages:
         yield ""
-        yield _("{sign} means inferred from the traffic. Correct it in the [tap] table of check.toml.", sign=INFERRED)
+        yield _("{sign} marks values inferred from the traffic. Correct them under [tap] in check.toml.", sign=INFERRED)
 
 
 def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
@@ -99,7 +99,7 @@ def _inference_lines(summary: Summary) -> Iterator[str]:
         _marked_if_inferred(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
     )
     if other_fields := [name for name in summary.lamport_fields if name != summary.lamport]:
-        field = _("{field}, in some messages {others}", field=field, others=", ".join(other_fields))
+        field = _("{field}, or {others} in some messages", field=field, others=", ".join(other_fields))
     yield _("Lamport field: {field} ({why})", field=field, why=sentence_for_code(GUESSES, summary.lamport_reason))
     if summary.coordinator is None:
         yield _("Coordinator: unknown (no announcement was seen)")

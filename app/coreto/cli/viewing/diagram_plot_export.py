@@ -131,9 +131,9 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
         lines = write_sparklines(series, max_columns or COLUMNS_DEFAULT)
         write_lines(sys.stdout, [part for line in lines for part in wrap_text(line, max_columns, beside_curves)])
     elif is_tapped(events):
-        raise NothingToShowError(_("The capture has no messages about this."))
+        raise NothingToShowError(_("The capture contains no matching messages."))
     else:
-        raise NothingToShowError(_("The journal has no events about this. Was the cluster started with --journal?"))
+        raise NothingToShowError(_("The journal has no events for this plot. Was the cluster started with --journal?"))
     return DONE
 
 

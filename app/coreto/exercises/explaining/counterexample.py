@@ -149,14 +149,15 @@ def notes(run: Run) -> list[str]:
     assert run.failure is not None
     loop = loop_of(run)
     if loop and loop.flooding_steps:
-        legend = _("! marks the steps that make up most of the flood.")
+        legend = _("! marks the steps that contribute most to flooding the simulation.")
     elif not run.failure.is_late:
         legend = _("! marks where the bug shows up.")
     elif run.failure.evidence or loop:
         legend = _("! marks the steps involved in the failure.")
     else:
         legend = _(
-            "! marks the last step of each node that may be stuck, and any step that left a node without a timer."
+            "! marks the last step of each node that may be stuck, and any step that left a node without a timer for "
+            "the rest of the run."
         )
     if has_untold_steps(run):
         legend += " " + _(
@@ -355,7 +356,9 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
         else:
             sentence = _("Node {node} at the end: {values}.", node=node, values=_assignments(state.variables))
         changes = _edits(state.variables, last_states[node].variables)
-        yield sentence + (" " + _("Changed by the end: {values}.", values=changes) if changes else "")
+        yield sentence + (
+            " " + _("Variables that had changed by the end of the run: {values}.", values=changes) if changes else ""
+        )
 
 
 def _repetition_sentences(run: Run) -> Iterator[str]:
@@ -377,8 +380,8 @@ def _repetition_sentences(run: Run) -> Iterator[str]:
 def _interruption_sentences(run: Run) -> Iterator[str]:
     if any(step.kind is StepKind.CRASH and step.subject is not None for step in run.steps):
         yield _(
-            "A crash just before a store interrupts the handler. Its actions stop there, but its variables are shown "
-            "as if it had finished."
+            "A crash just before self.store() interrupts the handler. The handler's remaining actions are skipped, "
+            "but the variables are shown as if it had finished."
         )
 
 

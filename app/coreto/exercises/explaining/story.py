@@ -274,7 +274,9 @@ class _Teller:
                 for first, second in pairwise(answers):
                     if first.subject is second.subject:
                         fields = {"node": win.node, "sender": second.cause and second.cause.node}
-                        yield Event(second, None, _("node {node} receives a second copy from node {sender}", **fields))
+                        yield Event(
+                            second, None, _("node {node} receives a duplicate message from node {sender}", **fields)
+                        )
                 count = len({win.node, *(answer.cause.node for answer in answers if answer.cause)})
                 heard = _("these messages give it only {count} of {total} votes", count=count, total=self._node_count)
                 yield _report_event(win, f"; {heard}" if answers and 2 * count <= self._node_count else "")

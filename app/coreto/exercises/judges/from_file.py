@@ -220,8 +220,8 @@ class FileJudge(Judge):
     def _check_global_state(self) -> None:
         if name := self.global_state.changed_name():
             problem = _(
-                "It changes the variable {name}, so one run would affect the next. Compute the value from run.events "
-                "instead.",
+                "The exercise changes the variable {name}, so one run would affect the next. Compute the value from "
+                "run.events instead.",
                 name=name,
             )
             self.file.reject(problem, self.file.line_of(name))

@@ -155,7 +155,9 @@ class Clients:
         except ValueError:
             self._reject(
                 client,
-                bad_request_sentence(item) + " " + _("An optional fourth value, in the same range, is the timeout."),
+                bad_request_sentence(item)
+                + " "
+                + _("An optional fourth value sets the timeout, which must be in the same range."),
             )
         if "id" in request.content or timeout is not None:
             self._check_answerable(client, request)
@@ -165,7 +167,8 @@ class Clients:
         id_types = [form["id"] for form in self._judge.report_forms if "id" in form]
         if "id" not in request.content or not any(has_type(request.content["id"], kind) for kind in id_types):
             problem = _(
-                'No report can answer this request. Both the request and REPORTS need an "id" of the same type.'
+                'Coreto uses "id" to match a request with the result that a node reports. Add an "id" field of '
+                "the same type to both this request and REPORTS."
             )
             self._reject(client, problem)
 

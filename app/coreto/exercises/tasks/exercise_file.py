@@ -90,7 +90,10 @@ class ExerciseFile(NamedTuple):
         return Failure(EXERCISE_MISTAKE, sentence)
 
     def time_mistake(self, seconds: float, line: int | None) -> Failure:
-        problem = _("Its code took more than {seconds} s in one run. Does this loop end?", seconds=f"{seconds:g}")
+        problem = _(
+            "The exercise's code took more than {seconds} s in one run. Is this an infinite loop?",
+            seconds=f"{seconds:g}",
+        )
         return self.mistake(problem, line)
 
     def reject(self, problem: str, line: int | None) -> NoReturn:
@@ -124,8 +127,8 @@ def _advice(error: BaseException, report: Report | None) -> str:
     if report is None or isinstance(error, NameError):
         return ""
     return _(
-        "The latest report was {values}, from line {line} of the solution. To fail malformed reports, give REPORTS "
-        "exact types, such as list[int] or list[tuple[str, int]].",
+        "The solution last reported {values}, on line {line}. To reject malformed reports, declare exact types in "
+        "REPORTS, such as list[int] or list[tuple[str, int]].",
         values=excerpt(describe(report.result), SENTENCE_CHARACTERS_MAX),
         line=report.line,
     )

@@ -82,8 +82,8 @@ class _LevelParser:
             self._reject("never_crash", _('This level has crashes, but "never_crash" lists every node.'))
         if "permanent-crashes" in faults and not cluster.permanent_crash_limit(largest):
             problem = _(
-                "By default only a minority of the nodes that can crash may stay down, which here means none. Set "
-                '"max_permanent_crashes".'
+                "No node can crash permanently in this level: the default limit (fewer than half of the nodes that "
+                'can crash) is zero here. Set "max_permanent_crashes".'
             )
             self._reject("permanent-crashes", problem)
 

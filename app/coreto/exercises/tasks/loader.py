@@ -40,7 +40,7 @@ def load_exercise(origin: str | ExerciseFile) -> Exercise:
     module, *library = _execute(origin)
     for name, form in FORMS.items():
         if not hasattr(module, name):
-            origin.reject(_("It is missing `{form}`.", form=form), line=None)
+            origin.reject(_("The file is missing `{form}`.", form=form), line=None)
     _check_functions(origin, module)
     text = _text(origin, module)
     levels = parse_levels(origin, module.LEVELS)
@@ -109,8 +109,8 @@ def _check_imports(file: ExerciseFile, file_name: str, tree: ast.Module) -> None
         for name in [alias.name for alias in node.names] if isinstance(node, ast.Import) else [node.module or ""]:
             if name.partition(".")[0] not in allowed:
                 problem = _(
-                    "It imports {name}, which is not in its folder. Apart from files there, it may import only: "
-                    "{modules}.",
+                    "The exercise imports {name}, which is not in its folder. It may import only files from that "
+                    "folder and these modules: {modules}.",
                     name=name,
                     modules=", ".join(STANDARD_MODULES[1:]),
                 )
@@ -128,7 +128,7 @@ def _check_functions(file: ExerciseFile, module: ModuleType) -> None:
 def _text(file: ExerciseFile, module: ModuleType) -> str:
     text = inspect.cleandoc(str(module.__doc__ or "")).strip()
     if not text:
-        file.reject(_("It must begin with the task description, in triple quotes."), line=None)
+        file.reject(_("The file must begin with the task description, in triple quotes."), line=None)
     return text
 
 

@@ -80,7 +80,8 @@ _REFUSAL_MESSAGES = {
         "A cluster started with {flag} cannot be opened to other machines: restart it without that option."
     ),
     "joined_without_key": N_(
-        "Once the cluster is open, servers need its join code: first /remove and stop {names}, which joined without it."
+        "Once the cluster is open to other machines, every server needs the join code. First /remove and stop the "
+        "servers that joined without the code: {names}."
     ),
     "not_opened": N_("The change failed, so the cluster is running as before. {reason}"),
     "faults_many": N_("At most {limit} faults can be active at the same time. To end all of them, type /heal."),

@@ -51,7 +51,7 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
     creation was interrupted."""
     file = path / FILE_NAME
     if path.is_symlink() and not path.exists():
-        return StoreError(_("{path} is a link to a missing disk: connect that disk.", path=path))
+        return StoreError(_("{path} links to a disk that is not connected: connect that disk.", path=path))
     if is_missing_or_empty(file):
         return None
     try:

@@ -50,7 +50,9 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
     except FileNotFoundError:
         return None
     except (OSError, UnreadableError, KeyCodeError):
-        raise KeyFileError(_("The cluster key in {file} cannot be read: put the right file back.", file=file)) from None
+        raise KeyFileError(
+            _("The cluster key in {file} cannot be read: restore the original file.", file=file)
+        ) from None
 
 
 def key_exposure_warning(folder: Path) -> str:
@@ -58,7 +60,8 @@ def key_exposure_warning(folder: Path) -> str:
     if has_modes(folder):
         return ""
     return _(
-        "The disk that holds {folder} has no file permissions: everybody who can open it can read the cluster key.",
+        "The disk that holds {folder} does not support file permissions: anybody with access to the disk can read the "
+        "cluster key.",
         folder=folder,
     )
 

@@ -78,12 +78,12 @@ def _learners_notice(names: Sequence[str], voters: Sequence[str]) -> str:
     return plural(
         len(names),
         N_(
-            "This folder's cluster keeps its voters ({voters}), so {names} is a learner: it copies the log, but does "
-            "not vote unless it replaces a lost voter. To make it a voter, type {commands}."
+            "This folder's cluster already has its voters ({voters}), so {names} is a learner: it copies the log, but "
+            "does not vote unless it replaces a lost voter. To make it a voter, type {commands}."
         ),
         N_(
-            "This folder's cluster keeps its voters ({voters}), so {names} are learners: they copy the log, but do "
-            "not vote unless they replace lost voters. To make them voters, type {commands}."
+            "This folder's cluster already has its voters ({voters}), so {names} are learners: they copy the log, but "
+            "do not vote unless they replace lost voters. To make them voters, type {commands}."
         ),
         voters=", ".join(voters),
         names=", ".join(names),

@@ -114,8 +114,8 @@ def gathered_votes_warning(
     if not folder_voters or not neighbours or 2 * len(local_voters) < len(voters):
         return ""
     return _(
-        "This machine has {count} of the {total} votes now ({names}), so nobody can write while it is off. To spread "
-        "them again, /promote a server on another machine, and /remove one of these.",
+        "This machine now runs {count} of the {total} voters ({names}), so nobody can write while it is off. To "
+        "spread the voters out, /promote a server on another machine, and /remove one on this machine.",
         count=len(local_voters),
         total=len(voters),
         names=", ".join(sorted(local_voters)),
@@ -129,9 +129,9 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
     if coordinator is None:
         raise ExplainedError(
             _(
-                "The servers that responded ({names}) have no coordinator. Start a majority of the voters, and try "
-                "again. If they have new addresses, restart them with --host {host}. If they are lost, stop the "
-                "others, and run `coreto recover --new-cluster --data FOLDER` on one of their machines.",
+                "The responding servers ({names}) have no coordinator. Start a majority of the voters, and try again. "
+                "If their addresses changed, restart them with --host {host}. If they are lost, stop the surviving "
+                "servers, and run `coreto recover --new-cluster --data FOLDER` on one.",
                 host=host_of(live_servers[0].address),
                 names=", ".join(server.name for server in live_servers),
             )

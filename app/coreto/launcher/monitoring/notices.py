@@ -92,8 +92,8 @@ def first_machine_notice(event: Event) -> str:
 
 _SNAPSHOT_NOTICES = {
     "begun": N_("{name} is far behind, and is getting a snapshot from {source}."),
-    "progress": N_("{name} has {kilobytes} kB of the snapshot, and the log up to entry {index}."),
-    "installed": N_("{name} has installed the snapshot: it has the state after entry {index}."),
+    "progress": N_("{name} has received {kilobytes} kB of the snapshot, and has the log up to entry {index}."),
+    "installed": N_("{name} has installed the snapshot, which covers the log up to entry {index}."),
     "abandoned": N_("{name} did not get the whole snapshot, and is applying the log instead."),
 }
 
@@ -162,7 +162,7 @@ def _refused_server_notice(event: ClusterRefused) -> str:
         )
     if event.role != "server":
         return _(
-            "The server {name} belongs to another cluster and was refused: its own window says what to do.",
+            "The server {name} belongs to another cluster and was refused: see that server's terminal for what to do.",
             name=event.sender,
         )
     return _(

@@ -119,15 +119,17 @@ class ServerMessages:
     def _no_contact_notice(self, status: Mapping[str, Any], other_voters: str, fields: Mapping[str, str]) -> str:
         if self._is_wiped(status):
             return _(
-                "{name} came back without its data, and has found no coordinator to copy it from for {time}. Don't "
-                "wipe any other server. Check that these servers are running: {others}. More: `coreto guide lab`.",
+                "{name} came back without its data, and has been waiting {time} for a coordinator to send it a copy. "
+                "Don't wipe any other server. Check that these servers are running: {others}. More: `coreto guide "
+                "lab`.",
                 others=other_voters,
                 **fields,
             )
         if status.get("role") == "learner" and status.get("last") == 0:  # it knows only the cluster's first voters
             return _(
-                "{name} has no data yet, and has found no coordinator to copy it from for {time}. Type /status on the "
-                "first machine, and check this one's firewall (ports {ports}). More: `coreto guide lab`.",
+                "{name} has no data yet, and has been waiting {time} for a coordinator to send it a copy. Type "
+                "/status on the first machine, and check this machine's firewall (ports {ports}). More: `coreto guide "
+                "lab`.",
                 ports=self._ports,
                 **fields,
             )
@@ -164,9 +166,9 @@ class ServerMessages:
         if is_voter and former_status:
             return [
                 _(
-                    "{name} was promoted: it is now one of {total} voters, and a new message needs {majority} of "
-                    "them. Before you disconnect this machine, type /remove {name} in the terminal where `coreto up` "
-                    "is running.",
+                    "{name} was promoted: it is now one of {total} voters, and each new message must be stored by "
+                    "{majority} of them. Before you disconnect this machine, type /remove {name} in the terminal "
+                    "where `coreto up` is running.",
                     name=self._name,
                     total=voter_count,
                     majority=voter_count // 2 + 1,

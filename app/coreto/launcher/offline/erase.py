@@ -64,8 +64,9 @@ def _refuse_lab(contents: FolderContents) -> None:
     commands = [f"/promote {name}" for name in own_learners] + [f"/remove {name}" for name in remote_voters]
     raise FolderError(
         _(
-            "Nothing was erased: voters on other machines ({names}) may have messages that this one lacks. To avoid "
-            "losing them, start the lab and move all votes here: {commands}. Then quit, and erase again.",
+            "Nothing was erased: voters on other machines ({names}) may have messages that this machine lacks. To "
+            "keep those messages, start the lab and make this machine's servers the only voters: {commands}. Then "
+            "quit, and run `coreto erase` again.",
             names=", ".join(remote_voters),
             commands=", ".join(commands),
         )

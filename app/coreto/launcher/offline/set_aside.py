@@ -107,8 +107,8 @@ def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
         return ""
     positions = {copy: (Epoch(server.counter, server.replica), server.last) for copy, server in best_servers.items()}
     return _(
-        "A copy that was set aside has more of the log than the servers have. To get its messages back, run `coreto "
-        'restore "{copy}" --new-cluster --data NEW`.',
+        "An earlier saved copy has more log entries than the servers. To recover its messages, run `coreto restore "
+        '"{copy}" --new-cluster --data NEW`.',
         copy=max(positions, key=lambda copy: positions[copy]),
     )
 

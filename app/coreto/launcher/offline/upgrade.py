@@ -84,16 +84,16 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     if offline.is_single and not is_only_voter:
         # Do not advise a restore: it would create a second cluster, while the other machines still run the first.
         return _(
-            "{folder} is being upgraded to format {new}, which older versions cannot open. Upgrade the cluster's "
-            "other machines too. To go back while they still run the older version, start that version with a new "
-            "folder in --data: the server copies everything again. Its messages so far are also kept in {backup}.",
+            "{folder} is being upgraded to format {new}, which older versions cannot open (backup: {backup}). Upgrade "
+            "the cluster's other machines too. Until then, you can downgrade by starting the older version with a new "
+            "--data folder: the server copies everything again.",
             folder=offline.path,
             new=FORMAT,
             backup=target,
         )
     return _(
-        "{folder} is being upgraded to format {new}, which older versions cannot open. To go back to the messages "
-        'that it has now, run this with the older version: coreto restore "{backup}" --new-cluster --data NEW',
+        "{folder} is being upgraded to format {new}, which older versions cannot open. To restore the data from "
+        'before the upgrade, run this with the older version: coreto restore "{backup}" --new-cluster --data NEW',
         folder=offline.path,
         new=FORMAT,
         backup=target,

@@ -380,7 +380,8 @@ class Supervisor:
         self._events.note(RoleEnded(role="cluster", name=name, reason="removed"))
         self._events.notify(
             _(
-                "{name} has stopped, because this machine has another server. To bring it back, type /promote {name}.",
+                "{name} has stopped: it is not a voter, and this machine already runs another server. To bring it "
+                "back, type /promote {name}.",
                 name=name,
             )
         )

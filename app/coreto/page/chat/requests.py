@@ -85,10 +85,7 @@ def _refuse_stray_code(text: str, own_code: str) -> None:
     """Refuse a text that looks like a name code, which the user has probably pasted into the wrong field."""
     if has_stray_code(text, (code_in(own_code),)):
         raise RefusedError(
-            _(
-                "This looks like a name code, so it was not sent: enter the name first, and the code when you are "
-                "asked for it."
-            ),
+            _("This looks like a secret code, so it was not sent: enter your name first, then the code when prompted."),
             "refused",
         )
 

@@ -34,7 +34,7 @@ def empty_page() -> str:
         '<main></main><script type="module" src="grading.js"></script>'
     )
     head = '<link rel="stylesheet" href="grading.css"><link rel="icon" href="data:,">'
-    return pages.document(_("Class rules"), body, head)
+    return pages.document(_("Class results"), body, head)
 
 
 def class_view(gradebook: Gradebook) -> list[str]:
@@ -80,7 +80,7 @@ def _head(gradebook: Gradebook) -> str:
         open=sum(len(grade.open) for grade in grades),
     )
     name = escape(gradebook.outputs.files["csv"].name if "csv" in gradebook.outputs.files else TABLE)
-    title = escape(_("Class rules"))
+    title = escape(_("Class results"))
     download = _button(_("Download the table (CSV)"), f'class="end" data-download="{name}"')
     return (
         f'<div class="row" data-part="head"><h1><a href="./">{title}</a></h1>'
@@ -104,8 +104,8 @@ def _heading(gradebook: Gradebook, group: GroupResults) -> str:
     grade = group.grade(gradebook.outputs.weights)
     buttons = ""
     if grade and len(grade.open) > 1:
-        give_all_label = _("Award points for all {count}", count=len(grade.open))
-        withhold_all_label = _("Withhold points for all {count}", count=len(grade.open))
+        give_all_label = _("Award points for all {count} rules", count=len(grade.open))
+        withhold_all_label = _("Withhold points for all {count} rules", count=len(grade.open))
         buttons = _button(give_all_label, 'class="ok end" value="ok"') + _button(
             withhold_all_label, 'class="wrong" value="wrong"'
         )

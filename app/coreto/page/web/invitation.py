@@ -143,7 +143,9 @@ class Invitation(ServerPart):
             self._guesses.popleft()
         own_guesses = sum(machine == call.remote for _time, machine in self._guesses)
         if own_guesses >= GUESSES_MAX or len(self._guesses) >= ALL_GUESSES_MAX:
-            return Content(_("Too many wrong addresses: wait a minute, or scan the QR code.").encode(), status=429)
+            return Content(
+                _("Too many attempts with a wrong address: wait a minute, or scan the QR code.").encode(), status=429
+            )
         if self._share is None or not self._keys.is_code(call.names["code"]):
             self._guesses.append((now, call.remote))
             return Content(

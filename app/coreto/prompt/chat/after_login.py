@@ -130,7 +130,7 @@ def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
     if not is_back and (lookalikes := _lookalike_users(session)):
         sentences.append(
             _(
-                "{user} is a new user, different from {twin}. If that is you, type /login {twin}.",
+                "{user} is a new user, not the same as {twin}. If you are {twin}, type /login {twin}.",
                 user=user,
                 twin=lookalikes[0],
             )

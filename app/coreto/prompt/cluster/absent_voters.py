@@ -15,7 +15,8 @@ def absent_voter_text(session: ChatSession, state: ClusterState, name: str) -> s
     command = _start_command(session, name)
     if cause := stop_text(state, name):
         advice = _(
-            "Once that is fixed, run `{command}` on its machine, with the same --data as before, if any.",
+            "Once that is fixed, run `{command}` on that server's machine. If you used --data before, give the same "
+            "folder.",
             command=command,
         )
         return f"{cause} {advice}"

@@ -27,8 +27,8 @@ def ask_before_blanking(session: ChatSession, name: str, line: str) -> Done | No
     dialogue.command_to_confirm = line
     return Done(
         _(
-            "{name} may have the last copy of acknowledged messages: too few other voters are responding and have "
-            "their data. With a blank disk, the chat may stop for good. Type yes to wipe it anyway.",
+            "{name} may have the only copy of some acknowledged messages: too few other voters are responding with "
+            "their data intact. Wiping its disk may stop the chat for good. Type yes to wipe it anyway.",
             name=name,
         )
     )

@@ -21,7 +21,7 @@ _INTRODUCTIONS: dict[VoterState, str] = {
     "paused": N_("{who} is paused."),
     "cut_off": N_("{who} is running, but is cut off."),
     "unresponsive": N_("{who} is not responding."),
-    "unknown": N_("The state of {who} is unknown from here."),
+    "unknown": N_("This machine cannot determine the state of {who}."),
 }
 
 

@@ -47,12 +47,12 @@ def waiting_text(state: ClusterState) -> str:
         return ""
     status = state.statuses[name]
     if status.preempts is False:
-        return _("{who} has a higher rank, but handovers are turned off.", who=name)
+        return _("{who} has a higher rank, but coordinator handover is disabled.", who=name)
     if name in status.unfit:  # the whole network is slow, so `state` blames no single voter
         return _("{who} has a higher rank, but a slower route to the broker.", who=name)
     if status.handover_delay is None:
         return ""
-    template = N_("{who} has a higher rank, and takes over after {time} without problems.")
+    template = N_("{who} has a higher rank, and will take over once it has been healthy for {time}.")
     return _(template, who=name, time=write_span(status.handover_delay))
 
 

@@ -205,8 +205,8 @@ def _silent_majority_text(view: ClusterView, *, names_servers: bool) -> str:
     if names_servers:
         return plural(
             len(view.state.silent_majority),
-            N_("If only the network has failed, {name} may be storing messages alone"),
-            N_("If only the network has failed, {names} may be storing messages without the rest"),
+            N_("If only the network has failed, {name} may still be storing messages on its own"),
+            N_("If only the network has failed, {names} may still be storing messages on their own"),
             name=names,
             names=names,
         )

@@ -88,7 +88,7 @@ def _for_teacher(control: ControlClient, access: NetworkAccess) -> Facts:
     codes = f"--join {own_key(folder).code} --teacher {own_key(folder, TEACHER_KEY_FILE).code}"
     command = f"coreto up --take-over HOST{port_flag} {codes}"
     return Facts(
-        _("To replace this machine if it is lost. Keep it secret and store it elsewhere: it grants teacher access"),
+        _("To replace this machine if it fails. This command grants teacher access: keep it secret, on another device"),
         (
             Fact("teacher", _("in a terminal"), command, is_copied=True),
             Fact("host", "HOST", _("the address of any machine whose server is still running")),

@@ -111,7 +111,7 @@ class Notices:
         if _is_other_cluster(old_view, new_view):
             self._record(
                 _(
-                    "You are now connected to a different cluster, which may not know you or your channels: log in "
+                    "You are now connected to a different cluster, where your name and channels may not exist: log in "
                     "again with /login."
                 ),
                 is_shown=not is_reported,
@@ -234,7 +234,7 @@ _STATE_NOTICES: dict[VoterState, str] = {
     "down": N_("{name} is down: {alive} of {total} {servers} are alive."),
     "paused": N_("{name} is paused: {alive} of {total} {servers} are alive."),
     "unresponsive": N_("{name} is not responding: {alive} of {total} {servers} are alive."),
-    "cut_off": N_("{name} is cut off: it cannot reach the coordinator."),
+    "cut_off": N_("{name} is cut off: it has no contact with the coordinator."),
 }
 
 

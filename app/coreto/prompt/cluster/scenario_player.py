@@ -135,4 +135,7 @@ class ScenarioPlayer:
         )
         file = Path(f"{name}.html").absolute()
         notices = write_file(file, write_report(report, lang))
-        return [*notices, _("The page is {file}: open it in a browser, print it, or save its picture.", file=file)]
+        return [
+            *notices,
+            _("The page was saved to {file}: open it in a browser to print it or save the picture.", file=file),
+        ]

@@ -153,8 +153,8 @@ def view_of(
 def absent_machine_text(name: str, command: str = "coreto server") -> str:
     """Return the advice for a voter that is down, and that the supervisor cannot reach."""
     return _(
-        "{name} is a voter, but is not responding. If it has exited, run `{command}` on its machine, with the same "
-        "--data as before, if any. Otherwise check that machine's network.",
+        "{name} is a voter, but is not responding. If it has exited, run `{command}` on its machine (with the same "
+        "--data, if you used that option). Otherwise check that machine's network.",
         name=name,
         command=command,
     )
@@ -281,7 +281,7 @@ def _describe_lost_data(state: ClusterState) -> str:
             names=", ".join(state.lost_disks),
         )
     if not state.survivor:
-        return _("{cause}, and there is no coordinator to copy it from", cause=cause)
+        return _("{cause}, and there is no coordinator to copy the data from", cause=cause)
     return _(
         "{cause}. If a server was started on the wrong folder, start it again with the right --data. Otherwise stop "
         "all servers and run `coreto recover --new-cluster --data FOLDER` on {survivor}'s machine",

@@ -86,9 +86,11 @@ def _describe_minority(state: ClusterState) -> str:
     if len(state.voters) == 1 and not state.contact_count:  # a learner has answered
         return _("Its only voter is not responding.")
     if state.contact_count is None:
-        template = N_("A majority is {majority} of {total} {servers}, but too few can reach each other.")
+        template = N_("A majority requires {majority} of {total} {servers}, but too few can reach each other.")
     elif state.silent_majority:
-        template = N_("A majority is {majority} of {total} {servers}, but this machine can reach only {count}.")
+        template = N_("A majority requires {majority} of {total} {servers}, but this machine can reach only {count}.")
     else:
-        template = N_("A majority is {majority} of {total} {servers}, but the largest connected group has {count}.")
+        template = N_(
+            "A majority requires {majority} of {total} {servers}, but the largest connected group has {count}."
+        )
     return _(template, **_counts(state))

@@ -333,8 +333,8 @@ def risk_of(voters: Sequence[str], members: Members) -> str:
     # How many computers can fail, whichever they are, before the voters lose their majority.
     if spare_count := may_fail(machines):
         return _(
-            "With {total} voters on {machines} machines, everybody can write as long as this machine is on. Other "
-            "machines that may be off at the same time: {count}.",
+            "With {total} voters on {machines} machines, the chat accepts messages as long as this machine stays on "
+            "and no more than {count} of the others are off at once.",
             total=len(voters),
             machines=len(machines),
             count=spare_count,

@@ -357,7 +357,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
     newest_matches = tuple(chat_message_of(row, row.topic, direct=row.direct) for row in matches[-SEARCH_RESULTS_MAX:])
     if len(matches) > SEARCH_RESULTS_MAX:
         title = _(
-            "The newest {count} messages found in {place}. To find older ones, add a word:",
+            "The newest {count} matches in {place}. To find older ones, narrow the search with another word:",
             place=conversation_names,
             count=SEARCH_RESULTS_MAX,
         )

@@ -146,8 +146,8 @@ def _delete(session: ChatSession, channel: str) -> Done:
     if dialogue.is_with_person and not is_confirmed and session.chat.history(channel=channel, limit=1):
         session.pending_command = dialogue.command_to_confirm = line
         question = _(
-            "Nobody will be able to read the messages in {channel} again, but their text stays on the servers' disks. "
-            "Type yes to delete it.",
+            "The messages in {channel} will no longer be readable in the chat, but their text stays on the servers' "
+            "disks. Type yes to delete the channel.",
             channel=channel,
         )
         return Done(question)

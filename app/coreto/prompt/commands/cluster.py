@@ -332,7 +332,7 @@ def _hold_election(session: ChatSession, server: str = "") -> Rows:
         raise ChatError(table.footer)
     if outcome.before != outcome.after:
         return table
-    reason = _("A server won't start an election while it can still reach the coordinator.")
+    reason = _("A server won't start an election while it still hears from the coordinator.")
     return msgspec.structs.replace(table, footer=f"{table.footer} {reason} {_how_to_see_an_election(session)}")
 
 
@@ -340,8 +340,8 @@ def _how_to_see_an_election(session: ChatSession) -> str:
     """Advise killing the coordinator only if the chat survives that."""
     state = session.check_cluster().state
     if state.spare_count:
-        return _("To see one, type /kill coordinator.")
-    return _("Without it, the other voters might not be able to elect a coordinator. See /status.")
+        return _("To see an election, type /kill coordinator.")
+    return _("If you kill the coordinator, the other voters may be unable to elect a new one. See /status.")
 
 
 def refuse_if_replaced(control: ControlClient) -> None:
@@ -455,7 +455,8 @@ def _why_order(journal: JournalClient, index: int) -> tuple[Rows, list[tuple[Eve
     title, steps = why_order(journal.events(index=index), index)
     if not steps:
         hint = _(
-            "Either the entry does not exist, or its messages were not kept (`coreto up --journal FILE` keeps all)."
+            "Either the entry does not exist, or its messages were not recorded. To record everything, use `coreto up "
+            "--journal FILE`."
         )
         title = f"{title} {hint}"
     return _event_table(title, steps), order_briefly(steps)

@@ -170,7 +170,7 @@ def _register_role_fault(fault: type[AnyRoleFault]) -> None:
         if fault is Pause and all(session.resume_counts[name] > earlier_counts[name] for name in names.split(",")):
             # While this /pause waited for its confirmation, a later /resume or /restart of all these roles overtook it
             # (see `execution_lanes`). The usual reply, that they are paused, would be wrong by now.
-            return Done(_("{name}'s pause was ended by a later command.", name=names))
+            return Done(_("A later command ended the pause on {name}.", name=names))
         if is_needless:
             return Done(_("{name} was not paused by Coreto.", name=names))
         return Done(request.reply())
@@ -207,7 +207,7 @@ def _blank_disk(session: ChatSession, name: str) -> Done:
     if not is_needed or not copy:
         return Done(request.reply())
     warning = _(
-        "{name} is running again with a blank disk, and may not find a majority to copy the log from.", name=name
+        "{name} is running again with a blank disk, but too few servers may be available to restore its log.", name=name
     )
     return Done(f"{warning} {how_to_restore(copy)}")
 
@@ -256,7 +256,7 @@ def _resolve_all(session: ChatSession, fault: type[AnyRoleFault]) -> str:
         servers = session.check_cluster().servers
         names = [role.name for role in roles if role.state == "running" and role.name in servers]
     if not names:
-        raise ChatError(_("This command has no programs left to act on: type /faults to see their state."))
+        raise ChatError(_("This command does not apply to any program right now: type /faults to see their state."))
     return ",".join(names)
 
 

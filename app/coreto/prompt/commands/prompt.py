@@ -103,7 +103,7 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
         names = ", ".join(session.ignored) or _("nobody")
         return Done(_("You are ignoring: {names}.", names=names))
     if user == session.user:
-        raise ChatError(_("This is you: your own messages are always shown."))
+        raise ChatError(_("You can't ignore yourself: your own messages are always shown."))
     if user in session.ignored:
         session.ignored = tuple(name for name in session.ignored if name != user)
         session.save_user()

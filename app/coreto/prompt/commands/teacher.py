@@ -103,7 +103,9 @@ def _manage_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
         case "free" if rest:
             user = _user_name(rest)
             session.chat.moderate("free", user=user)
-            return Done(_("Anybody can take the name {user} now, but without its private messages.", user=user))
+            return Done(
+                _("Anybody can take the name {user} now, but will not see its earlier private messages.", user=user)
+            )
         case "free-all" if not rest:
             session.chat.moderate("free_all")
             return Done(_("All names but yours are free: everybody can log in and protect their name again."))
@@ -125,7 +127,7 @@ def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Fact
 
 @command(
     "/bots [COUNT]",
-    N_("keep this many bots chatting; 0 stops them"),
+    N_("set the number of chat bots; 0 stops them"),
     "/bots 2",
     "/bots 0",
     also="robos",

@@ -49,7 +49,7 @@ def destination_question(session: ChatSession, parsed: Parsed, line: str, *, is_
             place=place,
         )
     elif session.is_destination_in_doubt:
-        question = _("You are still in {place}. To send it there, type yes.", place=place)
+        question = _("You are still in {place}. To send the message there, type yes.", place=place)
     else:
         return None
     session.is_destination_in_doubt = True

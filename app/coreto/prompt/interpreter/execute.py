@@ -125,7 +125,7 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
         session.pending_command = line
         return Done(
             _(
-                "This looks like a login with a name's code, so it was not sent. To log in, begin with a slash: "
+                "This looks like a login with a secret code, so it was not sent. To log in, begin with a slash: "
                 "/login. To send it as a message, type yes."
             )
         )
@@ -189,7 +189,9 @@ def _call(session: ChatSession, parsed: Parsed) -> Result:
         if is_login_with_name and session.is_watched and not session.user:
             session.postponed_login = parsed.arguments["user"]
             cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
-            raise _with_message(error, " ".join([cause, _("You will be logged in as soon as it recovers.")])) from None
+            raise _with_message(
+                error, " ".join([cause, _("You will be logged in as soon as the cluster recovers.")])
+            ) from None
         if session.is_watched and session.cluster.is_unreachable and name not in SENDING_COMMANDS:
             # Show the cause that the regular check has found. The code `unknown` means that the outcome is open.
             message = session.cluster.problem.removesuffix(".") + "."

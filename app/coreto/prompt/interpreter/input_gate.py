@@ -121,7 +121,7 @@ class Batch:
     def execute(self, line: str) -> Result:
         command = command_of(line)
         if self._has_failed and command is not None and command.name in USES_OPEN_CONVERSATION:
-            raise ChatError(_("An earlier pasted command failed, so this line might have gone to the wrong chat."))
+            raise ChatError(_("An earlier pasted command failed, so this line could end up in the wrong chat."))
         try:
             return execute(self._session, line)
         except Exception:

@@ -89,8 +89,8 @@ class NameDialogue:
         if self.is_with_person:
             self.awaits_code_of = user
             self.banner = _(
-                "Type the code for {user}. If you don't have it, type ask to ask the teacher, or press Enter to go "
-                "back.",
+                "Type the code for {user}. If you don't have it, type \"ask\" for the teacher's approval, or press "
+                "Enter to go back.",
                 user=user,
             )
 

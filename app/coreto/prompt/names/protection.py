@@ -63,7 +63,7 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
             return Done(_("You can choose another name with /login."))
         if session.interactive:
             return Done(_("The code is no longer shown."))
-        return Done(_("The code stays on this screen: clear it before anyone sees it."))
+        return Done(_("The code is still visible: clear the screen before anyone sees it."))
     if awaits_code_of and comparable(answer) in ASK:
         return _ask_teacher(session, awaits_code_of)
     if awaits_code_of and not answer.startswith("/"):
@@ -97,10 +97,7 @@ def _take_code(session: ChatSession, line: str) -> str:
         return CODE.sub("", line)
     if has_stray_code(line, session.name_dialogue.codes):
         raise CodeError(
-            _(
-                "This looks like a name code, so it was not sent: enter the name first, and the code when you are "
-                "asked for it."
-            )
+            _("This looks like a secret code, so it was not sent: enter your name first, then the code when prompted.")
         )
     return line
 
@@ -177,8 +174,8 @@ def name_greeting(session: ChatSession, *, is_first: bool) -> str:
         with suppress(ClientError):
             if user in session.chat.admitted_names():
                 return _(
-                    "The teacher has admitted you without your earlier private messages. To get them, and your new "
-                    "code, type /protect."
+                    "The teacher has let you in, but your earlier private messages are still locked. To recover them "
+                    "and see your new code, type /protect."
                 )
         return _("Your name is protected; on a shared machine, leave with /logout.")
     with suppress(ClientError):
@@ -246,8 +243,8 @@ def protect(session: ChatSession) -> Done:
         )
     return Done(
         _(
-            "The name {user} is protected. To use another device, get its code with /protect. On a shared machine, "
-            "leave with /logout.",
+            "The name {user} is protected. To log in on another device, get your code with /protect. On a shared "
+            "machine, leave with /logout.",
             user=user,
         )
     )
@@ -258,7 +255,7 @@ def _ask_to_confirm(session: ChatSession, user: str, code: str) -> Done:
     private messages."""
     return Done(
         _(
-            "For your earlier private messages, type /login {user} and your earlier code on one line, or show the "
+            "To recover your earlier private messages, type /login {user} followed by your old code, or show the "
             "teacher these digits: {digits}.",
             user=user,
             digits=session.chat.claim(user, code)["digits"],
@@ -293,8 +290,8 @@ def log_out_before_switch(session: ChatSession, next_user: str) -> None:
         dialogue.typed_code = ""  # after a no, it would be used for the next login under any name
         raise ChatError(
             _(
-                "This logs {user} out and removes that name's code from this machine. If you are {user}, note it down "
-                "first: /protect shows it. To continue, type yes.",
+                "This logs {user} out and removes their code from this machine. If you are {user}, first type "
+                "/protect and write down the code. To continue, type yes.",
                 user=user,
             )
         )

@@ -19,7 +19,7 @@ from coreto.texts import SENTENCES, _
 def list_requests(session: ChatSession) -> Done | Rows:
     status = session.chat.current_status()
     if not status.get("requested"):
-        return Done(_("Nobody is asking for a name."))
+        return Done(_("There are no pending name requests."))
     if "requests" not in status:
         raise ChatError(_(SENTENCES["teacher_only"]))
     labels = {"user": _("user"), "digits": _("digits"), "machine": _("machine"), "contested": _("contested")}
@@ -27,7 +27,7 @@ def list_requests(session: ChatSession) -> Done | Rows:
     rows = tuple(tuple(request[key] for key in labels) for request in requests)
     advice = _(
         "Compare the digits with those on the person's screen, and type /class confirm USER DIGITS. Or type /class "
-        "admit to accept all uncontested requests, without their earlier private messages."
+        "admit to accept all uncontested requests; those people won't see their earlier private messages."
     )
     columns = tuple(Column(key, label) for key, label in labels.items())
     return Rows(_("Name requests: {count}", count=len(rows)), columns, rows, advice)
@@ -35,13 +35,13 @@ def list_requests(session: ChatSession) -> Done | Rows:
 
 def confirm(session: ChatSession, user: str, digits: int) -> Done:
     session.chat.moderate("confirm", user=user, number=digits)
-    return Done(_("{user} has the name back, with all its messages. Its old codes no longer work.", user=user))
+    return Done(_("{user} has recovered their name and all their messages. The old codes no longer work.", user=user))
 
 
 def admit(session: ChatSession) -> Done:
     admitted = session.chat.moderate("admit")["admitted"]
     if admitted:
-        sentences = [_("Admitted, without earlier private messages: {users}.", users=", ".join(admitted))]
+        sentences = [_("Admitted, without access to earlier private messages: {users}.", users=", ".join(admitted))]
     else:
         sentences = [_("Nobody was admitted.")]
     still_waiting = dict.fromkeys(request["user"] for request in session.chat.current_status().get("requests", ()))

@@ -99,7 +99,9 @@ class TappedProject:
         # All faults of our own cluster, so that one which containers lack gets a better answer than "no command".
         fault_names = {name for fault in BY_CODE.values() for name in _command_names(fault)}
         if command is None and comparable(command_name) in fault_names:
-            raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=command_name))
+            raise UsageError(
+                _("/{name} does not work on containers: type /help for the available commands.", name=command_name)
+            )
         if command is None:
             similar_name = nearest_command(command_name, BY_NAME)
             error = _("There is no command /{name} here: type /help for the list.", name=command_name)
@@ -206,7 +208,7 @@ class TappedProject:
 
     def page(self) -> Done:
         if self.show_page is None:
-            raise ChatError(_("There is no web interface, because the tap was started with --no-page."))
+            raise ChatError(_("There is no web interface, because `coreto tap` was started with --no-page."))
         return Done(_("The web interface is open in your browser: {address}", address=self.show_page()))
 
     def wait(self, rest: str) -> Done:
@@ -253,7 +255,12 @@ def _time_column() -> Column:
 def _help(_project: TappedProject) -> Rows:
     columns = Column("command", _("command")), Column("help", _("what it does"))
     rows = tuple((command.usage, _(command.help)) for command in COMMANDS)
-    return Rows("", columns, rows, _("In place of a container name, `coordinator` means the last one announced."))
+    return Rows(
+        "",
+        columns,
+        rows,
+        _("Instead of a container name, you can use `coordinator` for the most recently announced coordinator."),
+    )
 
 
 def _command_names(fault: type[Fault]) -> tuple[str, ...]:
@@ -332,7 +339,7 @@ COMMANDS = (
     *FAULT_COMMANDS,
     _command(
         ("save", "salvar"),
-        N_("save the run: FILE.html for a report, otherwise a journal"),
+        N_("save the run as a journal, or as a report (FILE.html)"),
         TappedProject.write,
         _rest_argument(N_("FILE")),
         example="run.html",

@@ -216,7 +216,7 @@ class ScenarioRun:
             )
             return True
         sentence = _(
-            "Step {number} waited {seconds} s, but this did not happen: {what}.",
+            "Step {number} timed out after {seconds} s waiting for: {what}.",
             number=number,
             what=description,
             seconds=f"{deadline.elapsed:.0f}",

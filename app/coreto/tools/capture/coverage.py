@@ -99,15 +99,15 @@ def _describe_undecided_losses(watchers: Watchers) -> Iterator[str]:
     """Yield a sentence for each sign of a lost message that also has a harmless explanation."""
     for host, topic in list(watchers.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
         yield _(
-            "{host} subscribed to “{topic}” but received nothing. Either nothing was published for it, or the "
-            "publisher's socket dropped messages that do not begin with that topic.",
+            "{host} subscribed to “{topic}” but received nothing. Either nothing was published on that topic, or the "
+            "publisher's socket dropped the messages because they did not begin with the topic.",
             host=host.name,
             topic=topic,
         )
     for host, bare_topics in list(watchers.publishing.signals.items())[:NAMES_SHOWN]:
         yield _(
-            "{host} published the topic “{topic}” without a body. That is fine for a signal, but if the body followed "
-            "as a second message, the socket dropped it.",
+            "{host} published the topic “{topic}” without a body. That is fine if no body was intended. If the body "
+            "was sent as a separate message, the socket dropped it.",
             host=host.name,
             topic=bare_topics.topic,
         )

@@ -11,12 +11,12 @@ from coreto.tools.capture.wire.packets import PacketReader
 
 UNREAD = {
     "midstream": N_(
-        "Connections that were open before the capture began, and do not look like ZeroMQ: {count}. If they are, "
-        "start the capture before the programs."
+        "Connections that were already open and were not recognised as ZeroMQ: {count}. If they do use ZeroMQ, start "
+        "the capture before you start the programs."
     ),
     "gap": N_("Connections with packets missing from the capture, read only up to the gap: {count}."),
     "unfinished": N_("Connections that end in the middle of a message: {count}."),
-    "oversized": N_("Connections read only up to a frame that claims to be over a gigabyte: {count}."),
+    "oversized": N_("Connections read only in part because a frame's declared size is over a gigabyte: {count}."),
     "malformed": N_("Connections read only up to a ZeroMQ protocol error: {count}."),
     "encrypted": N_("Encrypted connections (CURVE or GSSAPI), which cannot be read: {count}."),
     "old": N_("Connections that use a ZeroMQ version older than 4 and cannot be read: {count}."),

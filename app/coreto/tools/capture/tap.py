@@ -402,7 +402,8 @@ class Tap:
                 problems.append(_("check.toml gives a role to {name}, but there is no such host.", name=name))
             if self._lamport.field and not self._lamport.was_found:
                 sentence = _(
-                    "check.toml names the Lamport field {name}, but no message has it.", name=self._lamport.field
+                    "check.toml says the Lamport timestamp is in the field {name}, but no message has that field.",
+                    name=self._lamport.field,
                 )
                 problems.append(sentence)
         return problems

@@ -299,7 +299,7 @@ def _tapped_event_ids(events: Sequence[Event], filters: DiagramFilter) -> set[st
     publications = [event for event in events if isinstance(event, Sent) and event.pattern == "publication"]
     message_ids = [event.message for event in publications if event.topic == filters.channel and not filters.entry]
     if not message_ids:
-        raise NothingToShowError(_("The capture has no messages about this."))
+        raise NothingToShowError(_("The capture contains no matching messages."))
     return set(message_ids[-ENTRIES_MAX:])
 
 

@@ -137,7 +137,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
     servers["lab2"].wait_said("If it is lost")
-    chat, take_over, _guide = advised(servers["lab2"].errors(), "If it is lost, the teacher should run")
+    chat, take_over, _guide = advised(servers["lab2"].errors(), "If that machine is gone, the teacher should run")
     wait_for_messages(lab.address("lab2"))
     shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
     assert "three" in shown.stdout, shown.stderr
@@ -147,7 +147,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     new = up(take_over, *codes, base_port=lab.base_port)
     wait_for_messages(new.broker)
     assert new.end() == 0
-    wait_for_messages(up(*advised(new.errors(), "From now on, start this"), base_port=lab.base_port).broker)
+    wait_for_messages(up(*advised(new.errors(), "From now on, start Coreto on this"), base_port=lab.base_port).broker)
 
 
 def test_lab_without_a_majority_goes_on_when_its_servers_start_or_after_a_recovery(lab, start, up, call):

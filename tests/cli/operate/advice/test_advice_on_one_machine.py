@@ -132,9 +132,9 @@ def test_cluster_with_only_blank_disks_is_restored_from_the_copy_that_start_and_
     for former in read_contents(folder).identities:
         blank_disk(folder, former.name)
         folder.create_identity(former.name, former.rank, former)
-    (command,) = advised(refusal(data), "A copy that was set aside", NEW=tmp_path / "new")
+    (command,) = advised(refusal(data), "An earlier saved copy", NEW=tmp_path / "new")
     warning = call("recover", "--new-cluster", "--data", data).stderr
-    assert advised(warning, "A copy that was set aside", NEW=tmp_path / "new") == [command]
+    assert advised(warning, "An earlier saved copy", NEW=tmp_path / "new") == [command]
     assert "with no messages" in warning
     follow(call, command)
     has_messages(tmp_path / "new")
@@ -233,7 +233,7 @@ def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(d
     address = f"tcp://127.0.0.1:{port + JOINED[0]}"
     join()
     erased = follow(call, ["erase", "secret", "--data", data])
-    follow(call, *advised(erased.stdout, "They are still in earlier backups", FOLDER=tmp_path / "x"))
+    follow(call, *advised(erased.stdout, "The erased text remains in earlier backups", FOLDER=tmp_path / "x"))
     join()
 
 

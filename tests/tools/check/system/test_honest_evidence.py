@@ -126,7 +126,7 @@ class ReadsTheChannelUnderAnotherName:
 @pytest.mark.parametrize(
     ("case", "rule", "result", "words"),
     [
-        (planted(StampsTheReplyFirst, 3), "P22", "differs", "are not sent in the order"),
+        (planted(StampsTheReplyFirst, 3), "P22", "differs", "does not send its messages in the order"),
         (planted(HeartbeatHasItsOwnCounter, 3), "P22", "no verdict", "the same counter"),
         (planted(PrintsNoClock, 3), "P34", "differs", "is missing the logical clock"),
         (planted(KeepsOneChannel, 3), "P19", "differs", "messages to geral"),

@@ -84,7 +84,10 @@ def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
 def test_correction_of_the_group_is_marked_for_the_teacher():
     record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
     group = GroupResults("g1", system=judge(record))
-    assert 'The group made its own corrections to Coreto\'s reading: election_topic = "chefe"' in tables.remarks(group)
+    assert (
+        'The group corrected how Coreto interprets its messages and containers: election_topic = "chefe"'
+        in tables.remarks(group)
+    )
 
 
 @pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")

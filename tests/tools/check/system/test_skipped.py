@@ -106,7 +106,7 @@ def test_committed_channels_prove_neither_storage_nor_separate_files(disguises, 
 
     verdicts = verdicts_of(planted(CommittedChannels, 1, *disguises))
     assert [verdicts[rule].result for rule in ("P11", "P12")] == ["no verdict", own_files]
-    assert "none were created during the check) (6)" in verdicts["P11"].cause
+    assert "none of them created during the check (6)" in verdicts["P11"].cause
 
 
 def sending(op, body_of):

@@ -37,7 +37,7 @@ const en = {
   unconfirmed: (user) => `${user} is on a new device, and the teacher has not confirmed whose it is`,
   sendAnyway: "Send anyway",
   /** @param {string} user */
-  didThat: (user) => `${user} did that.`,
+  didThat: (user) => `${user} made this change.`,
   isProtected: "Your name is protected. To use it on another device, enter your name and code there.",
   ofTeacher:
     "Your name is protected and needs no code on this machine. For another device, get a new code under “Protected names”.",
@@ -104,7 +104,7 @@ const pt = {
   admitted: (users) => `Admitidos, mas não confirmados: ${users}.`,
   unconfirmed: (user) => `${user} está em um aparelho novo, e ninguém confirmou de quem é esse aparelho`,
   sendAnyway: "Enviar mesmo assim",
-  didThat: (user) => `Quem fez isso foi ${user}.`,
+  didThat: (user) => `A alteração foi feita por ${user}.`,
   isProtected: "Seu nome está protegido. Para usá-lo em outro aparelho, digite lá o nome e, depois, o código.",
   ofTeacher:
     "Seu nome está protegido e não precisa de código nesta máquina. Para outro aparelho, gere um código novo em “Nomes protegidos”.",

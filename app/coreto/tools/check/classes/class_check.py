@@ -318,8 +318,8 @@ def read_class(folder: Path) -> list[GroupResults]:
     if saved is None or saved.format != SAVED_FORMAT or not is_inside:
         raise SubmissionError(
             _(
-                "{folder} contains no complete class results that this version can read. Run the checker on the "
-                "submissions.",
+                "The class results in {folder} are missing, incomplete or incompatible with this version. Run the "
+                "checker on the submissions.",
                 folder=folder,
             )
         )

@@ -138,7 +138,10 @@ def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> 
     # The two `_parsed` calls only validate the file, before and after the addition.
     _parsed(text, path)
     if not text.strip():
-        heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")
+        heading = _(
+            "This file stores the teacher's decisions. If a group has several for one rule, the last one applies. Set "
+            '"result" to "ok", "wrong" or "open".'
+        )
         text = f"# {heading}\nformat = {FORMAT}\n"
     # Format 1 supports neither corrections nor `hand_in`, so adding either requires declaring the current format.
     if any(isinstance(entry, RowCorrection) or entry.hand_in for entry in decisions):
@@ -184,7 +187,10 @@ def _parsed(text: str, path: Path) -> _File:
             file.refuse([(("format",), problem)])
         content = file.convert(_File)
         file.refuse(
-            (("correction", index, "meaning"), _("this meaning is not valid for row {row}", row=printable(entry.row)))
+            (
+                ("correction", index, "meaning"),
+                _("this value of `meaning` is not valid for row {row}", row=printable(entry.row)),
+            )
             for index, entry in enumerate(content.correction)
             if not _is_valid_correction(entry)
         )

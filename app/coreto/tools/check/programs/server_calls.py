@@ -121,7 +121,7 @@ class ProgramCaller:
         if is_environment_error(details["said"]):
             raise StuckError(
                 _(
-                    "The program needs something that is only available in its container: {reason}",
+                    "The program may need something that its container provides: {reason}",
                     reason=details["said"],
                 )
             )

@@ -143,10 +143,13 @@ class Gradebook:
         systems = {one_line(group.name): group.system for group in self.groups}
         for line, entry in self._correction_lines:
             if (system := systems.get(entry.group)) is None:
-                yield f"{self.path}:{line}: " + _("this check includes no system from a group with that name.")
+                yield f"{self.path}:{line}: " + _("the results contain no system check for a group with that name.")
             # In the reading, the key of a row without a name ends in a slash: `lamport/`.
             elif {entry.row, f"{entry.row}/"}.intersection(system.unmatched):
-                problem = _('"What Coreto understood" has no such row, or the row cannot have this meaning')
+                problem = _(
+                    'the table "What Coreto understood" has no such row, or the value of `meaning` is not valid for '
+                    "that row"
+                )
                 yield f"{self.path}:{line}: {problem}."
 
     def csv(self) -> str:

@@ -70,14 +70,14 @@ def group_page(group: GroupResults, weights: tables.Weights | None = None) -> st
 def index_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return the table, with a link to each group's page."""
     table = class_table(groups, weights, lambda group: quote(group.page))
-    return document(_("Class rules"), tag("h1", _("Class rules")) + table + class_notes(groups))
+    return document(_("Class results"), tag("h1", _("Class rules")) + table + class_notes(groups))
 
 
 def folder_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
     """Return one document: the table, then every report."""
-    parts = [tag("h1", _("Class rules")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
+    parts = [tag("h1", _("Class results")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
     parts += [_group_heading(group, weights) + group_body(group, card) for group in groups]
-    return document(_("Class rules"), "".join(parts))
+    return document(_("Class results"), "".join(parts))
 
 
 # A verdict.
@@ -219,7 +219,9 @@ def _is_proven_by_behaviour(row: ReadingRow) -> bool:
 def group_corrections(report: SystemReport) -> str:
     lines = "; ".join(report.corrections)
     return tag(
-        "p", lines and _("The group made its own corrections to Coreto's reading: {lines}", lines=lines), "notice"
+        "p",
+        lines and _("The group corrected how Coreto interprets its messages and containers: {lines}", lines=lines),
+        "notice",
     )
 
 
@@ -253,7 +255,7 @@ def stops(report: SystemReport) -> str:
 
 def _system_end(report: SystemReport) -> Iterator[str]:
     if report.findings:
-        yield tag("h2", _("What the tap found"))
+        yield tag("h2", _("Problems found in the traffic"))
         yield from (tag("p", finding) for finding in report.findings)
     if report.fault_costs:
         yield tag("h2", _("Beyond the assignment (not graded)"))
@@ -311,7 +313,7 @@ def _table(
             cells = f'<td colspan="3" class="soft">{unjudged}'
         cells += "".join(_cell(verdicts.get(rule), address) for rule in rules)
         rows.append(f'<tr><th scope="row" title="{escape(group.name)}">{name}{cells}')
-    title = escape(_("Class rules"))
+    title = escape(_("Class results"))
     table = f"<table><thead><tr>{''.join(heads)}<tbody>{''.join(rows)}</table>"
     return f'<div class="wide" role="region" aria-label="{title}" tabindex="0">{table}</div>'
 

@@ -85,8 +85,9 @@ def offered_line(row: ReadingRow) -> str:
 
 def how_to_correct() -> str:
     return _(
-        "To correct a row, save [tap] and the row's line as check.toml in the results folder, then check that folder "
-        "(no containers needed). Add the same lines to your project's check.toml before you submit it."
+        "To correct a row, create check.toml in the results folder. Write [tap] at the top, then paste and edit the "
+        "line shown in that row. Run the checker on that folder (no containers needed). Before submitting, copy these "
+        "lines to your project's check.toml."
     )
 
 

@@ -201,7 +201,7 @@ def remarks(group: GroupResults) -> list[str]:
     if group.system and group.system.corrections:
         notes.append(
             _(
-                "The group made its own corrections to Coreto's reading: {lines}",
+                "The group corrected how Coreto interprets its messages and containers: {lines}",
                 lines="; ".join(group.system.corrections),
             )
         )

@@ -187,7 +187,7 @@ def _system_lines(report: SystemReport) -> Iterator[str]:
     if passed := [f"{MARKS['ok']} {verdict.rule:<4}{verdict.title}. {verdict.cause}" for verdict in passed_verdicts]:
         yield from (*passed, "")
     if report.findings:
-        yield from (_("What the tap found"), *(f"  {finding}" for finding in report.findings), "")
+        yield from (_("Problems found in the traffic"), *(f"  {finding}" for finding in report.findings), "")
     if report.fault_costs:
         yield _("Beyond the assignment (not graded)")
         yield from (f"  {line}" for line in report.fault_costs)

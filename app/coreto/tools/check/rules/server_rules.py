@@ -56,7 +56,7 @@ def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
         service = body_of(action.evidence[0]).service
         if service:
             sentence = _(
-                "There was no reply to a '{service}' request with missing fields, or to an unknown service.",
+                "There was no reply to an invalid '{service}' request (missing fields or unknown service).",
                 service=service,
             )
         else:
@@ -327,9 +327,7 @@ def _keeps_data_after_restart(record: ProgramRecord) -> Iterator[Violation]:
     lost_kind = action.details["lost"]
     if lost_kind and action.details["doubt"]:
         reason = action.details["doubt"]
-        raise NotSeenError(
-            _("The program needs something that is only available in its container: {reason}", reason=reason)
-        )
+        raise NotSeenError(_("The program may need something that its container provides: {reason}", reason=reason))
     if lost_kind == "messages":
         sentence = _("After the server was restarted, the messages were neither in 'history' nor in its files.")
         yield Violation(sentence, demand="message-storage")

@@ -171,7 +171,13 @@ def judge(
         events=tuple(sorted(_events(facts))),
         remarks=(
             *_remarks(facts),
-            *(_("The correction for {row} does not match any row.", row=printable(key)) for key in unmatched_keys),
+            *(
+                _(
+                    'The correction for {row} does not match any row in the table "What Coreto understood".',
+                    row=printable(key),
+                )
+                for key in unmatched_keys
+            ),
         ),
         unmatched=unmatched_keys,
         fault_costs=tuple(fault_costs(facts)),

@@ -64,7 +64,7 @@ def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
             if last_call.reply is None:
                 yield last_call.time, name, _("{name} got no reply to a request and never sent another.", name=name)
             else:
-                yield last_call.time, name, _("{name} sent its last request but kept running.", name=name)
+                yield last_call.time, name, _("{name} stopped sending requests but kept running.", name=name)
 
 
 def _nearby_fault(facts: ClientFacts, time: float) -> str:

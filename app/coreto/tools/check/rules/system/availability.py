@@ -55,7 +55,7 @@ def stays_available(facts: Facts) -> Conclusion:
     what = _("bots whose request was lost when the server went down: {names}", names=name_list(excused))
     return ok(sentence, accepted_calls[0].reply, cases=len(accepted_calls)).skipping(
         Skipped(what, len(excused), could_change_verdict=stopped == facts.bots.keys()),
-        Skipped(_("bots that sent too little during the outage"), len(stopped - excused)),
+        Skipped(_("bots that sent too few requests while the server was down"), len(stopped - excused)),
     )
 
 

@@ -156,7 +156,10 @@ def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | N
         if lost_calls[0].channel.encode() in message.wire.frames[0]
     ]:
         return wrong(
-            _("The topic is {topic} rather than just the name.", topic=misrouted[0].wire.topic),
+            _(
+                "The topic is {topic} rather than just the name of the channel or recipient.",
+                topic=misrouted[0].wire.topic,
+            ),
             lost_calls[0].request,
             misrouted[0],
         )
@@ -238,7 +241,7 @@ def subscribes(facts: Facts) -> Conclusion:
 
 def _subscribes_to_itself(facts: Facts, name: str) -> Conclusion:
     if not (user := facts.user_of(name)):
-        return question(_("No login request and reply were recognised for {name}.", name=name), needs="P5")
+        return question(_("The checker found no login request from {name} that got a reply.", name=name), needs="P5")
     subscriptions = [message for message in facts.subscriptions if message.sender == name]
     if matching_subscriptions := [message for message in subscriptions if matches(message.wire.topic, user)]:
         return ok(_("{name} subscribed to {topic}.", name=name, topic=user), matching_subscriptions[0])
@@ -303,7 +306,8 @@ def creates_channels(facts: Facts) -> Conclusion:
             list_calls_per_bot[0][0].reply,
         ).skipping(Skipped(_("bots that never needed a new channel"), len(facts.bots), could_change_verdict=True))
     return question(
-        _("The checker did not see a channel being created and the channels then being listed."), needs="P4 P6"
+        _("The checker did not see a request to create a channel followed by a request to list the channels."),
+        needs="P4 P6",
     )
 
 
@@ -386,7 +390,7 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
     ]
     if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
         skipped = Skipped(
-            _("{name}'s cycles (too few to show whether it changes channels)", name=name), len(choices) + 1
+            _("whether {name} changes channels, since it ran too few cycles", name=name), len(choices) + 1
         )
         return ok_if_enough([call.request for call in _posts_before_first_fault(facts, name)]).skipping(skipped)
     sentence = _(

@@ -35,7 +35,10 @@ RULES: tuple[SystemRule, ...] = (
         title=N_("The containers start, and keep running"),
         judge=messages.starts,
         why=N_("A system that does not start cannot be demonstrated or graded."),
-        advice=N_("run `docker compose up` in a fresh copy, and read the last lines of the container that stops"),
+        advice=N_(
+            "run `docker compose up` in a fresh copy of the project, and read the end of the log of any container "
+            "that exits"
+        ),
         findings=(*_CONNECTING, "no_server", "exited"),
     ),
     Rule(
@@ -85,7 +88,7 @@ RULES: tuple[SystemRule, ...] = (
         title=N_("Each client logs in"),
         judge=requests.logs_in,
         judges_each=("client",),
-        unexamined=N_("what a bot does after a rejected login, if none was rejected"),
+        unexamined=N_("how a bot handles a rejected login (unless one occurred during the check)"),
         purposes=("login",),
         why=N_("Without a login, the servers do not know their users."),
         advice=N_("send the login first, and retry until it succeeds"),
@@ -131,10 +134,10 @@ RULES: tuple[SystemRule, ...] = (
         demands=("format",),
         title=N_("Messages have an allowed format"),
         judge=messages.has_format,
-        why=N_("A program that expects the agreed format cannot read any other."),
+        why=N_("A program that expects the agreed format cannot read messages in any other format."),
         advice=N_(
-            "encode every message with the same binary serialisation library, including those to the reference and on "
-            "'servers'"
+            "use the same binary serialisation library for all messages, including those sent to the reference or "
+            "published on 'servers'"
         ),
         planted_defect="Json",
         findings=("mixed_formats",),
@@ -317,7 +320,10 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("the publications that a server receives"),
         contradicted_by=("clock_ignored",),
         why=N_("Otherwise an effect can have a lower clock value than its cause."),
-        advice=N_("forevery incoming message, including replies, set the counter to the larger of the two values"),
+        advice=N_(
+            "for every incoming message, including replies, set your counter to the larger of its current value and "
+            "the received one"
+        ),
         planted_defect="DeafBot",
         findings=("clock_ignored",),
     ),
@@ -426,7 +432,7 @@ RULES: tuple[SystemRule, ...] = (
         unexamined=N_("restarts at other times, and network partitions"),
         purposes=("announcement", "time"),
         contradicted_by=("two_coordinators",),
-        why=N_("Two coordinators give out two different times."),
+        why=N_("With two coordinators, the servers set their clocks to different times."),
         advice=N_("have each server call an election at startup, once its sockets have had a moment to connect"),
         planted_defect="ReturnsAsCoordinator",
         findings=("two_coordinators",),
@@ -438,9 +444,12 @@ RULES: tuple[SystemRule, ...] = (
         title=N_("Every server stores every message"),
         judge=data.replicates,
         judges_each=("server",),
-        unexamined=N_("the order of the copies, and duplicates"),
+        unexamined=N_("the order of replicated messages, and whether any are duplicated"),
         purposes=("copy", "publish"),
-        why=N_("The broker sends each server only some of the requests; if the server is lost, so is that data."),
+        why=N_(
+            "The broker sends each server only some of the requests. Without replication, losing a server means "
+            "losing its data."
+        ),
         advice=N_("send every login, channel and message to the other servers, and have them store it"),
         planted_defect="NoCopies",
         findings=(*_CONNECTING, "unheard", "wrong_topic", *LOST_PUBLICATIONS),
@@ -451,9 +460,9 @@ RULES: tuple[SystemRule, ...] = (
         demands=("replication",),
         title=N_("A server that was down catches up"),
         judge=data.catches_up,
-        unexamined=N_("logins and channels from that period"),
+        unexamined=N_("logins and channels created while the server was down"),
         purposes=("copy", "publish"),
-        why=N_("Copies that are sent while a server is down never reach it."),
+        why=N_("Data replicated while a server is down never reaches that server."),
         advice=N_("have each server fetch the data from another server at startup"),
         planted_defect="NoCatchUp",
     ),
@@ -465,10 +474,10 @@ RULES: tuple[SystemRule, ...] = (
         judges_each=("client",),
         unexamined=N_("a new server joining, and two simultaneous crashes"),
         purposes=("publish",),
-        why=N_("Replicas are useless if the clients stop when one of them crashes."),
+        why=N_("Replicas are useless if the clients stop as soon as one replica crashes."),
         advice=N_(
-            "give each request a timeout and retry it on a new socket; a server must never wait forever for one that "
-            "is down"
+            "give each request a timeout and retry it on a new socket; a server must never wait forever for another "
+            "server"
         ),
         planted_defect="BotsGiveUp",
         findings=("unanswered", *LOST_REQUESTS, "exited"),
@@ -493,7 +502,7 @@ RULES: tuple[SystemRule, ...] = (
         judge=messages.has_replicas_for_members,
         unexamined=N_("whether the programs are written in different languages"),
         why=N_("Each member writes a client and a server, and all of them must run together."),
-        advice=N_("run each member's client and server twice in the compose file"),
+        advice=N_("in the compose file, define two instances of each member's client and server"),
         planted_defect="TooFewForTwoMembers",
         findings=("exited",),
     ),

@@ -155,7 +155,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
         sentence = (
             _fall_sentence(facts, violations)
             + " "
-            + _("Does it add 1 to the same counter before each of these messages?")
+            + _("Does the program add 1 to the same counter before sending each of these messages?")
         )
         # If the assignment clearly requires a clock in this message, this may be a mistake, so the teacher must look.
         # Otherwise the assignment leaves it open.
@@ -165,12 +165,14 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
         sentence = (
             _fall_sentence(facts, violations)
             + " "
-            + _("Its messages are not sent in the order in which they get their clock values.")
+            + _("The program does not send its messages in the order of their clock values.")
         )
         return differs(sentence, *violations[0], fix=_("add 1 just before each message is sent"))
     return ok_if_enough([second for _first, second in cases], needs="P21").skipping(
         Skipped(_("replicated messages, which may carry the original's clock value"), len(copies)),
-        Skipped(_("isolated values that did not increase, as in a race between threads"), len(falls)),
+        Skipped(
+            _("isolated cases where the clock did not increase, possibly due to a race between threads"), len(falls)
+        ),
         _without_clock(facts),
     )
 

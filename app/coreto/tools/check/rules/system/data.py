@@ -101,7 +101,7 @@ def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overt
     may_be_buffered = not has_waited and not is_overtaken
     has_read_all = all(scan.is_complete for scan in all_scans)
     if is_hidden or has_database or may_be_buffered or not has_read_all:
-        sentence += " " + _("It may be in a database, or in a file that Coreto cannot read.")
+        sentence += " " + _("The data may be in a database, or in a file that Coreto cannot read.")
         return question(sentence, call.request, lines=_file_lines(facts))
     return wrong(sentence, call.request, call.reply, lines=_file_lines(facts))
 
@@ -162,7 +162,7 @@ def stores_names(facts: Facts) -> Conclusion:
 def _preexisting_channels(facts: Facts) -> Skipped:
     """Count the channels of a run in which none was created, as when enough of them came with the project."""
     was_tested = any(call.is_accepted for call in facts.calls_for("create"))
-    what = _("channels (none were created during the check)")
+    what = _("channels, none of them created during the check")
     return Skipped(what, 0 if was_tested else len(facts.channels), could_change_verdict=True)
 
 

@@ -338,7 +338,9 @@ def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Con
     if sum(claim.server != next_claim.server for claim, next_claim in pairwise(claims)) < 2:
         return None
     claimants = name_list(claim.server for claim in claims)
-    sentence = _("After the restart, several servers keep announcing themselves: {names}.", names=claimants)
+    sentence = _(
+        "After the restart, several servers keep announcing themselves as coordinator: {names}.", names=claimants
+    )
     return fragile(
         sentence, claims[-2].message, claims[-1].message, fix=_("have each server accept the announced winner")
     )
@@ -383,7 +385,8 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
         return None
     if facts.successor(outage) is None:
         return question(
-            _("{name} was never replaced, so its return proves nothing.", name=outage.name), needs="P28 P29"
+            _("No server replaced {name} as coordinator, so the restart test is inconclusive.", name=outage.name),
+            needs="P28 P29",
         )
     return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1], cases=len(exchanges))
 

@@ -76,7 +76,8 @@ def conclusions(
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
     """Turn a `wrong` that the group's correction would make pass into a question: the teacher decides who is right."""
     reason = _(
-        "The group corrected Coreto's reading. If the correction is right, the result is: {result}.",
+        "The group corrected how Coreto interprets its messages and containers. If the correction is right, the "
+        "result is: {result}.",
         result=_(RESULTS[corrected.result]),
     )
     return _as_question(uncorrected, reason)._replace(fix="", needs=())
@@ -135,7 +136,7 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
     if conclusion.unless:
         return _as_question(
             conclusion,
-            _("But some messages were not understood, and they may be the missing ones."),
+            _("However, the expected messages may be among those that Coreto could not interpret."),
             *conclusion.unless[:2],
         )
     return _unless_excused(conclusion, facts) if rule.counts_messages else conclusion
@@ -196,7 +197,9 @@ def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts)
             and (not finding.inferred or finding.count >= CASES_MIN)
         ):
             cited = [message for message in facts.messages if message.wire.id == finding.message]
-            return _as_question(conclusion, _("But the tap found: {finding}", finding=finding.text), *cited)
+            return _as_question(
+                conclusion, _("But the traffic shows a problem: {finding}", finding=finding.text), *cited
+            )
     return conclusion
 
 

@@ -210,11 +210,12 @@ def judge_interval(
     """
     intervals = intervals_of(facts, server, messages, span)
     longest = max((gap.publications for gap in intervals), default=0)
-    fix = _("count client messages, and send the request after every {count}", count=demanded_interval)
+    fix = _("count client messages, and send the request once every {count} messages", count=demanded_interval)
     if seconds := timer_seconds(intervals):
         counts = [gap.requests for gap in intervals]
         sentence = _(
-            "{name} uses a timer: it sends one every {seconds} s, whether it has received {few} or {many} requests.",
+            "{name} uses a timer: it sends this request every {seconds} s, whether it has received {few} or {many} "
+            "client requests.",
             name=server,
             seconds=round(seconds, 1),
             few=min(counts),
@@ -224,14 +225,14 @@ def judge_interval(
         return conclude(sentence, *messages[1:3], fix=fix)
     usual_intervals = regular_intervals(intervals)
     if usual_intervals and (count := round(median(gap.requests for gap in usual_intervals))) > demanded_interval + 1:
-        sentence = _("{name} sends one every {count} client messages.", name=server, count=count)
+        sentence = _("{name} sends this request once every {count} client messages.", name=server, count=count)
         if sum(gap.publications > demanded_interval + 1 for gap in usual_intervals) >= 2:
             return wrong(sentence, *messages[1:3], fix=fix)
         if any(abs(gap.publications - demanded_interval) > 1 for gap in usual_intervals):
             return question(sentence, *messages[1:3])
     if longest > 2 * demanded_interval + 1:
         sentence = _(
-            "{name} does not go by the message count: it handled {count} messages without sending one.",
+            "{name} does not keep to the required interval: it handled {count} messages without sending this request.",
             name=server,
             count=longest,
         )

@@ -40,7 +40,9 @@ def answers(facts: Facts) -> Conclusion:
     return ok(
         _("Requests answered: {shares}.", shares=", ".join(f"{name}: {counts[name]}" for name in counts)),
         cases=sum(counts.values()),
-    ).skipping(Skipped(_("unanswered requests that a fault or a race may explain"), unanswered_count))
+    ).skipping(
+        Skipped(_("requests that went unanswered, possibly because of a fault or a race condition"), unanswered_count)
+    )
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
@@ -109,7 +111,9 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
         return wrong(sentence, calls[0].request, unless=[call.request for call in calls if not call.purpose])
     if not any(call.reply for call in logins):
         return question(
-            _("No login request and reply were recognised for {name}.", name=bot), calls[0].request, needs="P4"
+            _("The checker found no login request from {name} that got a reply.", name=bot),
+            calls[0].request,
+            needs="P4",
         )
     first_login = logins[0]
     if earlier_calls := facts.calls_of_bot(bot, "publish", "create", until=first_login.time):
@@ -152,7 +156,8 @@ def lists_channels(facts: Facts) -> Conclusion:
             cases=len(facts.creations),
         )
     return _refuses_channels(facts) or question(
-        _("The checker did not see a channel being created and the channels then being listed."), needs="P4 P8 P18"
+        _("The checker did not see a request to create a channel followed by a request to list the channels."),
+        needs="P4 P8 P18",
     )
 
 
@@ -185,7 +190,7 @@ def lists_users(facts: Facts) -> Conclusion:
         sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
         return wrong(sentence, logins[0].reply, users_calls[-1].reply)
     if not any(request.value_of("service") == "login" for request in facts.checker_requests()):
-        return question(_("The checker found no server to send its own login to."), needs="P4 P8")
+        return question(_("The checker found no server to log in to."), needs="P4 P8")
     if users_calls:
         sentence = _(
             "No reply to 'users' lists {name}, but that login may have failed or reached another server.", name=PERSON

@@ -152,7 +152,11 @@ def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
         return None
     lines = [line for name in silent[:3] for line in last_lines(facts, name, facts.now, 3)]
     return question(
-        _("None was seen, but the role of these containers is unknown: {names}.", names=name_list(silent)),
+        _(
+            "The expected program was not found, but it may be in one of these containers, whose role is unknown: "
+            "{names}.",
+            names=name_list(silent),
+        ),
         lines=lines,
         needs="P1" if crashed.intersection(silent) else "",
     )
