@@ -60,7 +60,7 @@ class FormerPaths:
 
 
 class _FormerNamesLoader:
-    """Loads a module with its usual loader, and gives it a `__getattr__` (PEP 562) that knows its former names."""
+    """Loads a module with its usual loader, and gives it a `__getattr__` (PEP 562) that resolves former names."""
 
     def __init__(self, loader: Loader) -> None:
         self._loader = loader

@@ -361,7 +361,7 @@ FANOUT_SECONDS = 10.0
 
 
 class FanOut:
-    """A publisher and its subscribers, in one thread."""
+    """The fan-out workload: runs a publisher and its subscribers in one thread, and measures rate and latency."""
 
     def __init__(self, context: Context, broker: str, proxy: str, channel: str, subscribers: int) -> None:
         self.answered: list[SuccessfulRequest] = []
@@ -494,7 +494,7 @@ FILL_WINDOW = 512
 
 
 class Job(msgspec.Struct, frozen=True):
-    """One run of one workload."""
+    """The parameters of one benchmark run: the workload, the cluster's addresses, and the amount of load."""
 
     work: str
     """The workload: publish, fanout or history."""

@@ -82,7 +82,7 @@ class Benchmark(msgspec.Struct, frozen=True):
 
 
 class Run(msgspec.Struct, frozen=True):
-    """One run of one case."""
+    """The measurements from one benchmark run, and the state of the computer during it."""
 
     values: dict[str, float]
     machine: MachineState
@@ -90,7 +90,7 @@ class Run(msgspec.Struct, frozen=True):
 
 
 class Figure(msgspec.Struct, frozen=True):
-    """The results of all runs of one case."""
+    """The combined results of all runs with the same parameters."""
 
     work: str
     case: Case

@@ -53,7 +53,7 @@ Actions = Iterable[argparse.Action]
 
 
 class Source(NamedTuple):
-    """A variable, or a line of the file, that sets a flag."""
+    """An environment variable, or a line of the settings file, that sets a flag."""
 
     label: str
     """Names the source in an error message."""

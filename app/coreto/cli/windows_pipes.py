@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
 
 class _Pipe(io.FileIO):
-    """Windows reports a write to a closed pipe as an invalid argument."""
+    """An output pipe that raises `BrokenPipeError` once its reader has closed it. Windows reports that as an invalid
+    argument."""
 
     def write(self, data: ReadableBuffer, /) -> int:
         try:

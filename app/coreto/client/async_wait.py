@@ -4,8 +4,8 @@ A ZeroMQ socket has a file descriptor that becomes readable when something has h
 Each wait gives the event loop its own duplicate of that descriptor. So any thread may close the socket meanwhile, and
 several tasks may wait for the same socket.
 
-On Windows, asyncio's default event loop cannot watch descriptors. There a helper thread (`_Watcher`) does it, with a
-`SelectorEventLoop`. That can watch at most 512, so there may be several such threads.
+On Windows, asyncio's default event loop cannot watch descriptors. A helper thread (`_Watcher`) watches them instead,
+with a `SelectorEventLoop`. Each such loop is limited to 512 descriptors, so there may be several such threads.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ _IS_WINDOWS = sys.platform == "win32"
 
 
 class AsyncWait:
-    """Waits on behalf of one task. Call `watch` while no other thread uses the sockets, and then `wait`."""
+    """Lets one asyncio task wait for ZeroMQ sockets. Call `watch` while no other thread is using the sockets, then
+    `wait`."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()

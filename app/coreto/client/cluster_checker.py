@@ -60,8 +60,8 @@ class CheckResult(msgspec.Struct, frozen=True):
 
 
 class ClusterChecker:
-    """Runs checks for one thread at a time. A socket is kept for the next check if all its questions were answered, so
-    no check can read a reply to an earlier one."""
+    """Runs health checks, for one thread at a time. A socket is reused only if all its requests were answered, so a
+    check never reads a stale reply."""
 
     def __init__(self, context: Context, directory: Directory, timestamp: TimestampKind, token: CancelToken) -> None:
         self._context = context

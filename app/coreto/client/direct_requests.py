@@ -49,7 +49,7 @@ _FAILURE_STATUS = "erro"
 
 
 class _Peer(Enum):
-    """What is known about the other end of an open connection."""
+    """Whether the other end of an open connection has completed the ZeroMQ handshake."""
 
     SPEAKS_ZEROMQ = auto()
     """The handshake has succeeded."""

@@ -68,7 +68,7 @@ class SubscriptionState(msgspec.Struct):
 
 
 class Call(NamedTuple):
-    """When the program asked for a message: the monotonic time, and the number of the latest fetch before that."""
+    """The start of a receive call: its monotonic time, and the number of the last fetch sent before it."""
 
     time: float
     fetch_count: int
@@ -98,7 +98,8 @@ class PlannedFetch(NamedTuple):
 
 
 class FetchPlan:
-    """Call `due_fetches` in each turn and by `deadline`, and end each fetch with `on_reply` or `on_failure`."""
+    """Schedules a subscription's `history` requests. Call `due_fetches` in each loop iteration, no later than
+    `deadline`. Report each fetch's result with `on_reply` or `on_failure`."""
 
     def __init__(self, state: SubscriptionState, *, is_local: bool) -> None:
         self._state = state

@@ -1,6 +1,6 @@
 """The name codes that a client knows. A name code is the password of a protected user name.
 
-A login does not authorize later requests, so `Codes.added_to` puts the code into each one that acts for that user.
+A login does not authorize later requests, so `Codes.added_to` puts the code into every request made as that user.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from coreto.wire.services import USER_FIELDS
 
 
 class Codes:
-    """The code of each name. One thread changes the codes; others may read them."""
+    """Maps protected user names to their codes. Only one thread may change the codes; others may read them."""
 
     def __init__(self) -> None:
         self._codes: dict[str, str] = {}

@@ -23,8 +23,8 @@ _TOKEN_DIGITS = 30
 
 
 class SessionDriver:
-    """The caller submits requests to the `Session`, and then calls `turn` and `wait` alternately until `turn` returns
-    their results."""
+    """Performs the network I/O for a `Session`. Submit requests to the session, then alternate between `turn` and
+    `wait` until `turn` returns their results."""
 
     def __init__(
         self, context: Context, config: ConnectionConfig, settings: Settings, lamport: Lamport, session: Session

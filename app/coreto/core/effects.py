@@ -98,7 +98,7 @@ def persist_discarding_tables(checkpoint: int) -> Persist:
 
 
 class Reload(Effect, frozen=True):
-    """Start this server again from its disk, whose derived tables have been replaced."""
+    """Restart this server from its disk, because its derived tables have been replaced."""
 
 
 class SendPeer(Effect, frozen=True):

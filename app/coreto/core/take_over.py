@@ -43,7 +43,8 @@ REPLACED_MAX = 16
 
 
 class FirstMachine(msgspec.Struct, frozen=True, tag_field="command", tag="first_machine"):
-    """The description of a first machine."""
+    """Identifies a lab's first machine (the computer that runs the broker, proxy and reference) by address and
+    generation."""
 
     cluster: str
     """The id of the cluster. Descriptions from other clusters are ignored."""
@@ -82,7 +83,7 @@ def is_newer(description: FirstMachine, other: FirstMachine) -> bool:
 
 
 class TeacherKey(msgspec.Struct, frozen=True):
-    """Both halves of the teacher's key."""
+    """The teacher's public and secret keys."""
 
     public: str
     secret: bytes
@@ -101,7 +102,7 @@ class TeacherKey(msgspec.Struct, frozen=True):
 
 
 class Survey(msgspec.Struct, frozen=True):
-    """The result of asking every reachable server which machine it follows."""
+    """The result of asking every reachable server which computer it regards as the lab's first machine."""
 
     answers: Mapping[str, FirstMachine]
     """The description that each server has stored, by the server's name."""
@@ -124,7 +125,8 @@ class Survey(msgspec.Struct, frozen=True):
 
 
 class StoreFirstMachine(msgspec.Struct, frozen=True):
-    """Write this to the data folder, before any later effect. It is loaded at the next startup."""
+    """Save the first machine's description in the data folder, before any later effect. It is loaded at the next
+    startup."""
 
     first: FirstMachine
     is_replaced: bool = False
@@ -132,8 +134,8 @@ class StoreFirstMachine(msgspec.Struct, frozen=True):
 
 
 class CallServer(msgspec.Struct, frozen=True):
-    """Authenticate to this server with the teacher's key, and send it the description. If the call is lost, a later
-    round retries it."""
+    """Authenticate to this server with the teacher's key, and send it the first machine's description. If the call is
+    lost, a later round retries it."""
 
     server: str
     first: FirstMachine
@@ -184,7 +186,8 @@ def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> First
 
 
 class Claimant:
-    """A current or former first machine. At `deadline`, its driver surveys the servers and calls `on_survey`."""
+    """The takeover logic of a computer that runs, or used to run, the lab's broker. At `deadline`, the driver surveys
+    the servers and calls `on_survey`."""
 
     def __init__(self, stored: StoreFirstMachine, key: TeacherKey) -> None:
         self.first = stored.first
@@ -276,7 +279,8 @@ class Claimant:
 
 
 class FirstMachineFollower:
-    """Decides which first machine a joined server follows. When a machine asks, the driver replies with `first`."""
+    """Decides which computer a lab server uses for the broker, proxy and reference. The choice is kept in `first`,
+    which the driver reports to other machines on request."""
 
     def __init__(self, host: str, first: FirstMachine | None, now: float, *, has_broker: bool) -> None:
         """`host`: the address that the server's operator gave. `has_broker`: whether a broker listens there. `first`:

@@ -57,7 +57,8 @@ class _Job(NamedTuple):
 
 
 class ClusterThread:
-    """Call `start` once. Any thread may call the other methods."""
+    """The thread that starts and stops an embedded cluster. Call `start` once. Any thread may call the other
+    methods."""
 
     def __init__(self, servers: int, data: Path | None, base_port: int | None) -> None:
         self._servers = servers

@@ -23,8 +23,8 @@ from coreto.texts.user_text import bare
 
 
 class Command:
-    """One line, such as `kill s3`. It runs in its own chat session, like `coreto exec`, so it inherits no login or
-    channel from an earlier command."""
+    """One REPL command, such as `kill s3`. It runs in its own chat session, like `coreto exec`, so it inherits no login
+    or channel from an earlier command."""
 
     def __init__(self, line: str, user: str, owner: OwnerSecret) -> None:
         self._line = "/" + bare(line).removeprefix("/")

@@ -90,7 +90,7 @@ _SOURCES_BY_FAULT: dict[str, tuple[FaultSource, ...]] = {
     "lossy-crashes": (),
 }
 FAULT_NAMES = tuple(_SOURCES_BY_FAULT)
-"""The faults that an exercise file can name. They are public, and never change."""
+"""The fault names that an exercise file can use. They are part of the public API, so they must not change."""
 _HARMS_BY_SOURCE: dict[FaultSource, tuple[Harm, ...]] = {
     losses: LOSS_HARMS,
     delays: DELAY_HARMS,
@@ -101,8 +101,8 @@ _HARMS_BY_SOURCE: dict[FaultSource, tuple[Harm, ...]] = {
 
 
 class OccasionalRun(NamedTuple):
-    """A run included in one of every `period` seeds, because it is slow or finds its bugs quickly. A period of 10
-    selects seeds 9, 19, 29 …"""
+    """A run that is included only once every `period` seeds, because it is slow or needs few attempts to find its bugs.
+    A period of 10 selects seeds 9, 19, 29 …"""
 
     source: BriefRunSource
     period: int
@@ -122,7 +122,8 @@ class Outage(NamedTuple):
 
 
 class Level(NamedTuple):
-    """The faults that the nodes must survive. A source listed twice is picked twice as often."""
+    """One level of an exercise, defined by the faults that the nodes must survive. A fault source that is listed twice
+    is picked twice as often."""
 
     title: str
     fault_sources: tuple[FaultSource, ...] = ()
@@ -168,17 +169,18 @@ class Exercise(NamedTuple):
 
     @property
     def is_ours(self) -> bool:
-        """Whether it has a chapter, a worked solution, and a place on the learning path."""
+        """Whether the exercise is built in, and so has a chapter, a worked solution and a place on the learning
+        path."""
         return not self.text
 
     @property
     def file_name(self) -> str:
-        """The starter's file name. For a teacher's task it differs from the exercise name, which the task file often
-        uses."""
+        """The name of the starter file. For a teacher's task it ends in `_node.py`, to avoid a clash with the task
+        file, which is often named after the exercise."""
         return self.name.replace("-", "_") + (".py" if self.is_ours else "_node.py")
 
     def level_numbers(self, only: int | None = None) -> range:
-        """Return all levels, or only this one. Raise `ValueError` if it doesn't exist."""
+        """Return all level numbers, or just `only` if it is given. Raise `ValueError` if that level doesn't exist."""
         numbers = range(1, len(self.levels) + 1)
         if only is None:
             return numbers
@@ -200,7 +202,7 @@ class Exercise(NamedTuple):
         return 1 + len(self._aimed_sources(level_number)) + len(self.levels[level_number - 1].brief_runs)
 
     def count_runs(self, level_number: int, seeds: range) -> int:
-        """Count all runs but the short ones, whose number depends on the solution."""
+        """Count the runs for these seeds. Short runs are excluded, because their number depends on the solution."""
         level = self.levels[level_number - 1]
         occasional_runs: list[OccasionalRun | Outage] = [*level.occasional_runs, *level.outages]
         occasional_count = sum(run.is_in(seed) for run in occasional_runs for seed in seeds)
@@ -232,7 +234,11 @@ class Exercise(NamedTuple):
         return with_shuffle(random, self._with_requests(random, schedule), level.harms)
 
     def start_up_schedules(self, level_number: int, seed: int, response_seconds: float) -> Iterator[Schedule]:
-        """`response_seconds` is the shortest time from first request to first report in the seed's other runs."""
+        """Yield the schedules whose faults are timed to match the solution's startup.
+
+        `response_seconds` is the shortest delay between the first request and the first report in the seed's other
+        runs.
+        """
         level = self.levels[level_number - 1]
         is_slow = SLOW_SECONDS_MIN <= response_seconds < SLOW_SECONDS_MAX
         if is_slow:
@@ -265,13 +271,15 @@ class Exercise(NamedTuple):
 
 
 def _on_cluster(schedule: Schedule, cluster: Cluster) -> Schedule:
-    """Scripted runs ask for three nodes, which the level may not allow."""
+    """Adapt a schedule to the level's cluster. Scripted runs use three nodes; if the level doesn't allow that size, use
+    its smallest one."""
     is_allowed = schedule.node_count in cluster.node_counts
     return replace(schedule, cluster=cluster, node_count=schedule.node_count if is_allowed else min(cluster.sizes))
 
 
 def name_in(word: str) -> str:
-    """Return `bully-election` also for `bully_election.py`."""
+    """Convert a file name such as `bully_election.py` to an exercise name, `bully-election`. An exercise name is
+    returned unchanged."""
     return word.removesuffix(".py").replace("_", "-")
 
 

@@ -1,4 +1,5 @@
-"""The class that a learner extends. It is public as `coreto.Node`, so its names never change."""
+"""The base class that students extend. It is exported as `coreto.Node`, so its method and attribute names must not
+change."""
 
 from __future__ import annotations
 
@@ -35,7 +36,7 @@ class Node:
         """The timer with this name has fired."""
 
     def on_request(self, request: dict[str, Any]) -> None:
-        """A client asks for something. The exercise describes its requests."""
+        """Handle a client's request. Each exercise defines its own requests."""
 
     # Actions
 
@@ -52,7 +53,7 @@ class Node:
         self._driver.cancel_timer(name)
 
     def store(self, **values: object) -> None:
-        """Write values to the disk, all or none: `store(epoch=3, vote=1)`. They are durable when the call returns."""
+        """Write values to disk atomically, as in `store(epoch=3, vote=1)`. They are durable when the call returns."""
         self._driver.store(values)
 
     def load(self, name: str, default: object = None) -> Any:  # noqa: ANN401 -- whatever was stored
@@ -64,5 +65,5 @@ class Node:
         return float(self._driver.now())
 
     def report(self, **result: object) -> None:
-        """Make a result known to the outside world: `report(coordinator=3)`. The exercise describes its results."""
+        """Report a result, as in `report(coordinator=3)`. Each exercise defines which results to report."""
         self._driver.report(result)

@@ -24,7 +24,8 @@ class OurFile(Enum):
 
 
 class OurFiles:
-    """`documents` are the files of the manual, by their paths. The starters' code is the same in both languages."""
+    """Recognizes the manual's starter files and worked solutions. `documents` holds the manual's files, keyed by path.
+    The starter code is the same in both languages."""
 
     def __init__(self, documents: Mapping[str, bytes], other_starters: Iterable[str] = ()) -> None:
         self._kinds: dict[str | None, OurFile] = dict.fromkeys(FORMER_SOLUTIONS, OurFile.SOLUTION)

@@ -40,7 +40,7 @@ SeedResult = tuple[int, FailedRun | None]
 def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -> Exercise:
     """Return the exercise from the teacher's file, or else the one named by the solution's class."""
     name = getattr(solution.node_class, "exercise", None)
-    # Part 2 of a lab inherits the name of part 1 from another file, which says nothing about part 2.
+    # Part 2 of an assignment may inherit its exercise name from part 1's file, so an inherited name is unreliable.
     is_inherited = name is not None and not solution.main_file_defines("exercise")
     if exercise_file is not None:
         exercise = load_exercise(exercise_file)
@@ -62,7 +62,8 @@ def exercise_of(solution: Solution, exercise_file: ExerciseFile | None = None) -
 
 
 def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
-    """Read the results in seed order until a failure is short enough."""
+    """Return the shortest failure in the results. They are read in seed order, stopping early at a failure that is
+    short enough."""
     failed_runs: list[FailedRun] = []
     for seed, failed_run in results:
         if failed_run is not None:
@@ -76,7 +77,8 @@ def shortest_failure(results: Iterable[SeedResult]) -> FailedRun | None:
 
 
 class Search:
-    """Tests one solution in this process; `WorkerPool` uses child processes, for a file that needs limits.
+    """Tests one solution in this process. To enforce time and memory limits, use `WorkerPool`, which runs child
+    processes.
 
     Its methods raise `FailureError` if the nodes share state, a run cannot be repeated, or the exercise has a mistake.
     """
@@ -89,14 +91,15 @@ class Search:
         return self.exercise.name
 
     def exercise_for_parent(self) -> Exercise:
-        """Return the exercise without a teacher's code, which may run only in a worker."""
+        """Return the exercise with the teacher's code removed, because that code may run only in a worker process."""
         return self.exercise if self.exercise.is_ours else self.exercise._replace(judge=Judge)
 
     def draw_schedule(self, level: int, seed: int) -> Schedule:
         return self.exercise.draw_schedule(level, seed)
 
     def passes_first_seeds(self) -> bool:
-        """Try the blind runs of a few seeds in each level, without shrinking."""
+        """Whether the solution passes the randomly timed (blind) runs for the first few seeds of each level. Failures
+        aren't shrunk."""
         levels = range(1, len(self.exercise.levels) + 1)
         runs = [self._checked_run(self.draw_schedule(level, seed)) for level in levels for seed in FIRST_SEEDS]
         return all(run.failure is None for run in runs)
@@ -121,7 +124,8 @@ class Search:
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
         """Run the schedules of one seed, and shrink the first that fails. The result is independent of other seeds.
 
-        A failing schedule runs twice, to check that the solution behaves the same. With `is_repeated`, each one does.
+        A failing schedule is run twice, to check that the solution is deterministic. If `is_repeated` is true, every
+        schedule is run twice.
         """
         is_thorough = is_repeated or seed % LONG_HOLD_PERIOD == LONG_HOLD_SEED
         if self.exercise.judge.may_skip_idling and not is_thorough and self._passes_quickly(level, seed):
@@ -141,7 +145,8 @@ class Search:
         return None
 
     def _passes_quickly(self, level: int, seed: int) -> bool:
-        """A run that skips idle time never fails a solution. It only makes `test_seed` run the seed in full."""
+        """Whether a seed passes when idle time is skipped. A failure here isn't final: it only makes `test_seed` rerun
+        the seed in full."""
         return all(run.failure is None for _schedule, run in self._runs(level, seed, skips_idling=True))
 
     def _runs(self, level: int, seed: int, *, skips_idling: bool = False) -> Iterator[tuple[Schedule, Run]]:
@@ -173,7 +178,8 @@ class Search:
                 yield schedule, run
 
     def inspect(self, schedule: Schedule, *, is_traced: bool = False) -> FailedRun | None:
-        """Run one schedule as it is, and return the run with its variables if it fails. Tracing adds its lines."""
+        """Run a schedule without shrinking it. If it fails, return the run with the nodes' variables recorded. If
+        `is_traced` is true, record the executed lines too."""
         monitor = self.solution.monitor
         monitor.is_tracing = is_traced
         try:
@@ -183,11 +189,11 @@ class Search:
         return None if run.failure is None else FailedRun(schedule, run, run.failure)
 
     def show(self, schedule: Schedule) -> None:
-        """Run a schedule only for the student's output and breakpoints."""
+        """Run a schedule so that the student can see printed output and stop at breakpoints. The result is ignored."""
         self._run(schedule)
 
     def replay(self, failure: Failure, schedule: Schedule, call_count: int) -> FailedRun | None:
-        """Replay a run that hit a limit in another process, without calling the handler that hit it."""
+        """Replay a run that exceeded a limit in another process, stopping just before the offending handler call."""
         self.solution.monitor.stop_at = (call_count, failure)
         try:
             return self.inspect(schedule)
@@ -217,7 +223,8 @@ class Search:
 
     @staticmethod
     def _raise_task_mistake(run: Run) -> None:
-        """Shrinking skips such a run instead: the teacher has not asked for it."""
+        """Raise `FailureError` if the run failed because of a mistake in the teacher's task. Shrinking skips such runs
+        instead, because it tries schedules that the task never specified."""
         if run.failure is not None and run.failure.rule == EXERCISE_MISTAKE:
             raise FailureError(run.failure)
 
@@ -262,7 +269,8 @@ def _request_in(step: Step) -> str | None:
 
 
 def _not_repeatable(solution: Solution, action_line: int | None = None) -> FailureError:
-    """Blame the line that uses unseeded randomness, or else the line of the first action that differed."""
+    """Report a nondeterministic solution, pointing to the line that uses unseeded randomness or, failing that, to the
+    first action that differed."""
     line = solution.line_of_unseeded_chance() or action_line
     sentence = _(
         "Two runs with the same seed behaved differently, so failures can't be reproduced. For randomness, use "

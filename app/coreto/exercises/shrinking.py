@@ -21,13 +21,14 @@ EXTRA_SEEDS, FAILURES_MAX = 30, 6
 failures."""
 SHRINK_STEPS_MIN, SHRINK_STEPS_MAX = 30_000, 100_000
 SHRINK_RUNS = 60
-"""Shrinking may simulate this many times the steps of the failed run, but between `SHRINK_STEPS_MIN` and `…_MAX`."""
+"""The step budget for shrinking, as a multiple of the failed run's length. It is clamped between `SHRINK_STEPS_MIN` and
+`SHRINK_STEPS_MAX`."""
 COSTLY_RULES = ("endless-loop", FLOOD, TOO_MANY_REPORTS)
 """Kinds of failure (`Failure.rule`) whose runs are slow. After one, the search tries no further seeds."""
 
 
 class FailedRun(NamedTuple):
-    """A shrunk schedule, and its run, in which each step has recorded the state of its node."""
+    """A shrunk schedule and the resulting run, with the node's state recorded at every step."""
 
     schedule: Schedule
     run: Run
@@ -63,7 +64,8 @@ def shrink(
             if steps_left > 0 and fails(fewer):
                 schedule = fewer
 
-    # If the bug needs a fault, a run that fails without one has lost a request that any solution needs.
+    # If the bug needs a fault but a candidate fails even without faults, shrinking has removed a request that every
+    # solution needs.
     needs_fault = judge.may_need_requests and schedule.has_faults and not fails(_without_faults(schedule))
     candidates = _simpler_schedules(schedule, judge, failure)
     while steps_left > 0 and (candidate := next(candidates, None)):
@@ -115,9 +117,10 @@ def _without_faults(schedule: Schedule) -> Schedule:
 
 
 def _with_fewer_requests(schedule: Schedule, judge: type[Judge]) -> Iterator[Schedule]:
-    """Keep what a task starts at 0 s, which is often its set-up, and its final requests, which its checks rely on.
+    """Yield schedules with some requests or a client removed.
 
-    A client is removed whole: cut short, it might take a lock and never release it.
+    A task's requests at 0 s are kept because they often do its setup, and its final requests because its checks rely on
+    them. Clients are never truncated, since a truncated client might take a lock and never release it.
     """
     requests, clients = schedule.requests, schedule.clients
     kept_count = sum(request.time == 0 for request in requests) if judge.may_need_requests else 0
@@ -129,7 +132,8 @@ def _with_fewer_requests(schedule: Schedule, judge: type[Judge]) -> Iterator[Sch
 
 
 def _simpler_strikes(strike: Strike) -> Iterator[Strike]:
-    """Yield the strike without one of its moves, or with a move that hits only the node that gave the cue."""
+    """Yield simpler variants of a strike, each with one move removed or restricted to the node that triggered the
+    strike."""
     for index, move in enumerate(strike.moves):
         before, after = strike.moves[:index], strike.moves[index + 1 :]
         yield strike._replace(moves=before + after)

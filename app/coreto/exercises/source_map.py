@@ -13,7 +13,7 @@ from types import FrameType
 from typing import NamedTuple
 
 _LINES_PER_FILE = 1_000_000
-"""More than fit in a file of the maximum size."""
+"""Exceeds the number of lines in the largest allowed file."""
 HIDDEN_SUFFIX = " (search)"
 """Debuggers match breakpoints by file name, so they never stop in code that is compiled with this suffix."""
 
@@ -38,7 +38,8 @@ NO_HELPERS: Helpers = {}
 
 
 class HelperLine(int):
-    """Its integer value is unique across files, so traces can compare and count lines without knowing about files."""
+    """A line number in a helper module. Its integer value is unique across files, so traces can compare and count lines
+    without tracking file names."""
 
     path: Path
     label: str
@@ -52,7 +53,7 @@ class HelperLine(int):
 
 
 class Location(NamedTuple):
-    """A line as an editor shows it."""
+    """A source location, in the form that an editor displays."""
 
     path: Path
     number: int
@@ -110,7 +111,8 @@ class SourceMap:
         return file_name == self.main_file or file_name in self._module_names
 
     def file_name(self, path: Path) -> str:
-        """The name is absolute, because the packaged program would look for a relative one among its own files."""
+        """Return the file name to use in stack frames. It is absolute, because the packaged program would resolve a
+        relative name against its own files."""
         return f"{path.absolute()}{self._suffix}"
 
     def source_of(self, file_name: str, main_source: str) -> str:

@@ -46,8 +46,8 @@ def assert_passes(
 ) -> None:
     """Test a solution file as `coreto simulate` does, but in this process and without time or memory limits.
 
-    `exercise` is the path of a teacher's task. `print` and breakpoints work only in the failing run or, if a single
-    seed passes, in its first run of each level.
+    `exercise` is the path of a teacher's task. `print` and breakpoints work only in the failing run. If you test a
+    single seed and it passes, they work in the first run of each level.
 
     Raise `AssertionError` with the explanation if the solution fails, `ValueError` for a bad argument or a mistake in
     the task, and `OSError` if a file can't be opened.
@@ -72,7 +72,8 @@ class _CallerMonitor(Monitor):
     depends_on_hash_seed = False
 
     def note_error(self, error: BaseException | None) -> None:
-        """Ctrl-C and pytest-timeout interrupt a handler with a `BaseException`, which must reach the caller."""
+        """Let interruptions reach the caller. Ctrl-C and pytest-timeout both interrupt a handler by raising a
+        `BaseException`."""
         if error is not None and not isinstance(error, Exception | Misuse | SystemExit | GeneratorExit):
             raise error
 
@@ -134,7 +135,8 @@ class _Test:
         return None, [search.draw_schedule(number, seeds[0]) for number in levels if len(seeds) == 1]
 
     def _replay(self, schedules: list[Schedule]) -> None:
-        """The result is ignored, because the student may change variables or quit in the debugger."""
+        """Rerun the schedules with output and breakpoints enabled. The results are ignored, because the student may
+        change variables or quit in the debugger."""
         monitor = _CallerMonitor(self._path, SourceMap(self._path, self._helpers))
         with suppress(FailureError), self._loaded(monitor, is_visible=True) as search:
             for schedule in schedules:
@@ -147,7 +149,7 @@ class _Test:
                 solution = Solution(self._path, self._source, monitor, sys.stdout if is_visible else None)
             except FailureError:
                 if self._task:
-                    load_exercise(self._task)  # raises instead if the library is to blame
+                    load_exercise(self._task)  # if the task's library is at fault, this raises that error instead
                 raise
             yield Search(solution, self._task)
 

@@ -97,7 +97,7 @@ TOO_MANY_REPORTS = "too-many-reports"
 
 
 class NodeState(NamedTuple):
-    """What a node holds at one moment, with each value as text."""
+    """A snapshot of a node's state, with each value formatted as text."""
 
     is_up: bool
     variables: dict[str, str]
@@ -154,14 +154,14 @@ class Failure(NamedTuple):
     """A name for the kind of failure. A shrunk run must break the same rule."""
     sentence: str
     evidence: tuple[Step, ...] = ()
-    """The steps that the sentence is about."""
+    """The steps that the failure message refers to."""
     line: int | None = None
     """The line in the solution, if one is to blame."""
     is_late: bool = False
     """Whether a goal was not met in time (liveness). Otherwise something forbidden happened (safety)."""
     texts: tuple[str, ...] = ()
-    """The chat messages that the sentence is about: one that was lost or duplicated, and perhaps one that took its
-    place."""
+    """The chat messages involved in the failure: the one that was lost or duplicated, followed by its replacement, if
+    any."""
     reports: tuple[Report | Send | None, ...] = ()
     """For each evidence step, the report or message in question, or None for the step itself. If empty, each step's
     last report is used."""
@@ -170,7 +170,8 @@ class Failure(NamedTuple):
 
     @property
     def is_from_judge(self) -> bool:
-        """False for a flood, and for a failure in one line of the solution, such as an exception."""
+        """Whether the judge reported this failure. False for floods, and for errors at a specific solution line, such
+        as exceptions."""
         return self.line is None and self.rule != FLOOD
 
 

@@ -16,7 +16,7 @@ DEPTH_MAX = 5
 ITEMS_MAX = 50
 """Maximum items shown per collection."""
 OUTER_ITEMS_MAX = 250
-"""The same for the outermost collection. It is often a log, which changes at its end."""
+"""Maximum items shown for the outermost collection. This is often a log, whose changes are at the end."""
 
 
 def variables_of(node: Node) -> dict[str, str]:

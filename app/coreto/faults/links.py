@@ -34,7 +34,7 @@ Links = list[tuple[str, str]]
 
 
 class Delivery(msgspec.Struct, frozen=True):
-    """What happens to a message."""
+    """The effect of the active faults on one message: whether it is delayed, dropped, duplicated or reordered."""
 
     delays: tuple[float, ...] = (0.0,)
     """The delay of each copy of the message, in seconds. If there are no copies, the message is lost."""

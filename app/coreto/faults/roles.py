@@ -254,7 +254,8 @@ class Resume(RoleFault, frozen=True, tag="resume"):
 
 
 class Skew(RoleFault, frozen=True, tag="skew"):
-    """Make the application clock of a server jump. With `s1,s2`, the clocks jump together, between two rounds."""
+    """Make the application clock of a server jump. With `s1,s2`, the clocks jump together, between two synchronization
+    rounds."""
 
     amount: float = msgspec.field(name="seconds")
     help = N_("make a server's clock jump")

@@ -212,7 +212,7 @@ class StreamTrouble(Event, frozen=True, kw_only=True, tag="stream_trouble"):
 
 
 class ClockReading(msgspec.Struct, frozen=True):
-    """One clock in a clock round; all values are in seconds."""
+    """One server's clock, as measured in a synchronization round. All values are in seconds."""
 
     name: str
     offset: float | None = None

@@ -4,7 +4,8 @@ Nine in ten messages in an idle cluster are heartbeats, so they are recorded onl
 `--journal`, while the web interface is open, and for a while after a fault or a command such as `/trace messages`.
 
 The roles get the command to record them at slightly different moments. A message that is recorded as sent, but not as
-received, would be drawn as lost. So each role records what it receives a little earlier and longer than what it sends.
+received, would be drawn as lost. So each role starts recording received heartbeats slightly before sent ones, and stops
+slightly later.
 """
 
 from __future__ import annotations

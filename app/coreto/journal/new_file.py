@@ -1,8 +1,8 @@
 """Creates files with names that the user chose, and never overwrites an existing file.
 
 Journals, pictures and exports are written through this module. If the name is taken by an earlier file of the same
-*kind*, as its first bytes show, that file gets a number: `run.jsonl` becomes `run.1.jsonl`. If it is of another kind,
-the user has probably mistyped the name, so the command fails and leaves the file alone.
+*kind*, as its first bytes show, that file is renamed with a number: `run.jsonl` becomes `run.1.jsonl`. If it is of
+another kind, the user has probably mistyped the name, so the command fails and leaves the file alone.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ _INTERPOLATED_TIME = InterpolatedTime() if time.get_clock_info("monotonic").reso
 
 
 class Recorder:
-    """Records the events of one run of a role."""
+    """Records a role's events, from its start until it stops."""
 
     def __init__(
         self,

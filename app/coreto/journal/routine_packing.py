@@ -44,7 +44,7 @@ _COUNTER_MAX = 1 << 60
 
 
 class Routine(msgspec.Struct, frozen=True, tag_field="event", tag="routine"):
-    """A line that represents `count` events."""
+    """A journal line that packs `count` heartbeat and clock events."""
 
     count: int
     packed: bytes
@@ -52,7 +52,7 @@ class Routine(msgspec.Struct, frozen=True, tag_field="event", tag="routine"):
 
 
 class _Columns(msgspec.Struct, array_like=True):
-    """The content of a line. The lists after `shapes` have one number for each event.
+    """The events of a packed journal line, stored by column. Each list after `shapes` has one number per event.
 
     `time`, `clock` and `stamp` hold the difference from the previous event. `ahead` and `number` hold the difference
     from the previous event of the same run of a role. A time is the 64 bits of its float, read as an integer.
@@ -75,7 +75,8 @@ _decode_columns = msgspec.msgpack.Decoder(_Columns).decode
 
 
 class Packer:
-    """Turns events into lines, and holds routine messages back until another event comes."""
+    """Encodes events as journal lines. Routine messages are buffered for packing until a different kind of event
+    arrives."""
 
     def __init__(self) -> None:
         self._waiting: list[Sent | Received] = []

@@ -29,7 +29,8 @@ class HostSeen(Event, frozen=True, kw_only=True, tag="host_seen"):
 
 
 class Inferred(Event, frozen=True, kw_only=True, tag="inferred"):
-    """Reports a guess about all messages. `what`: lamport (the field with the Lamport timestamp) or format."""
+    """Reports a guess about how a tapped system encodes its messages. `what`: lamport (the field with the Lamport
+    timestamp) or format."""
 
     what: str
     value: str = ""

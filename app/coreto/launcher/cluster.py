@@ -218,8 +218,8 @@ class Cluster:
             self._temporary_folder.cleanup()
 
     def _read_folder(self, description: ClusterDescription) -> ClusterDescription:
-        """Prepare the servers in the data folder, and open its NATS stream if it has one. Return the description with
-        both added."""
+        """Prepare the servers in the data folder, and open its NATS stream if it has one. Return the description
+        updated with the servers and the stream."""
         identities, self._voters_elsewhere = prepare_servers(self.folder, description, self._events.notify)
         description = replace(description, identities=identities)
         if description.addresses.is_open:
@@ -283,7 +283,8 @@ class Cluster:
 
     @property
     def broker(self) -> str:
-        """The broker's address for clients on this computer, like `proxy` and `reference`."""
+        """The broker's address for local clients. The `proxy` and `reference` properties also return local
+        addresses."""
         return self.endpoints().broker
 
     @property
@@ -302,7 +303,7 @@ class Cluster:
         return endpoints(self.description)
 
     def room(self) -> NetworkAccess:
-        """Return how other machines reach this cluster."""
+        """Return the details that other machines need to connect to this cluster."""
         addresses = self.description.addresses
         return NetworkAccess(
             addresses.is_open,
@@ -350,7 +351,8 @@ class Cluster:
     # The control thread.
 
     def _on_tick(self, now: float) -> None:
-        """Run the periodic checks for a new IP address, a takeover, and servers that should rest."""
+        """Run the periodic checks: whether the IP address has changed, another machine has taken over, or a local
+        server has lost its vote and should be stopped."""
         self._supervisor.publish()
         if now >= self._next_trim_at:
             self._next_trim_at = now + TRIM_SECONDS

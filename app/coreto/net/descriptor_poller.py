@@ -12,7 +12,7 @@ import sys
 
 
 class PortablePoller:
-    """The poller for any system."""
+    """Waits for readable file descriptors on any operating system."""
 
     def __init__(self) -> None:
         self._selector = selectors.DefaultSelector()
@@ -30,7 +30,7 @@ class PortablePoller:
 if sys.platform == "linux":
 
     class DescriptorPoller:
-        """The same methods as `PortablePoller`."""
+        """Waits for readable file descriptors using Linux's epoll. It has the same interface as `PortablePoller`."""
 
         def __init__(self) -> None:
             self._epoll = select.epoll()

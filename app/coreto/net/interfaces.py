@@ -59,7 +59,7 @@ _OPER_STATUS_UNKNOWN = 4
 
 
 class Interface(NamedTuple):
-    """A network card, or something that acts as one."""
+    """A physical or virtual network interface."""
 
     name: str
     """On Windows, the description of the adapter."""

@@ -73,8 +73,8 @@ class Link:
 class OutgoingLink(Link):
     """A link whose socket connects to the peer, and can reconnect if the peer moves or restarts.
 
-    It then opens a new socket and closes the old one, because libzmq can abort the process after a `disconnect`
-    (docs/design/architecture.md §5). The delayed messages in the lanes are kept.
+    To reconnect, it opens a new socket and closes the old one, because libzmq can abort the process after a
+    `disconnect` (docs/design/architecture.md §5). The delayed messages in the lanes are kept.
     """
 
     def __init__(

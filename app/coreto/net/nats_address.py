@@ -18,7 +18,7 @@ the end. Any other comma is part of a password."""
 
 
 class NatsAddress(NamedTuple):
-    """The parts of an address."""
+    """A parsed NATS server address."""
 
     server: str
     """The address without the login; it may be shown."""

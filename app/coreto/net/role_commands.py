@@ -51,8 +51,8 @@ class HostChanged(ControlRequest, frozen=True, tag="moved"):
 
 
 class Follow(ControlRequest, frozen=True, tag="follow"):
-    """Notifies a server of the first machine. Sent when that is known or has changed, and again after a restart of the
-    server. All fields derive from the description of that machine."""
+    """Gives a server the details of the lab's first machine, taken from that machine's description. Sent when the
+    machine becomes known or changes, and again after the server restarts."""
 
     host: str
     """The computer to whose broker, proxy and reference the server must connect; empty to keep its connections."""
@@ -82,9 +82,8 @@ class HoldClockRounds(ControlRequest, frozen=True, tag="hold_clock_rounds"):
 
 
 class ReportConfirmed(ControlRequest, frozen=True, tag="confirmed"):
-    """A server that was started with `coreto server` sends its events to the first machine, in numbered reports. This
-    confirms that the report `number` has arrived. `time`: when the confirmation was sent, in Unix seconds on the first
-    machine's clock."""
+    """Acknowledges the event report with this `number`. Servers started with `coreto server` send such reports to the
+    first machine. `time` is when the acknowledgement was sent, in Unix seconds on the first machine's clock."""
 
     number: int
     time: float

@@ -1,8 +1,8 @@
 """Keeps the loop of a `Worker` from spinning.
 
-The loop does not wait while its deadline is in the past, or while a socket has a message. A turn is *futile* if it has
-such work, but neither moves that deadline nor reads a message. A loop of futile turns would use a whole core. That
-happens, for example, when a server defers client requests while it repairs its log.
+The loop does not wait while its deadline is in the past, or while a socket has a message. A turn is *futile* if it
+starts for one of these reasons, but neither moves that deadline nor reads a message. A loop of futile turns would use a
+whole core. That happens, for example, when a server defers client requests while it repairs its log.
 
 After more than three futile turns in a row, the loop pauses for 1 ms, then 2, 4, and so on up to 50 ms. The first turn
 that is not futile ends the pauses.

@@ -1,5 +1,5 @@
 """Advice for users whose operating system blocks Coreto. Each `…_advice` function returns a sentence, or "" if its
-block cannot be the cause here. There are three blocks:
+restriction cannot be the cause on this computer. Three restrictions are covered:
 
 - Windows asks once whether a program may accept connections. If the user cancels, or is not an administrator, it
   creates a *block rule* for that program, which overrides every rule that allows a port (Microsoft Learn, "Windows

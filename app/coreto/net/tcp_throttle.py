@@ -1,4 +1,4 @@
-"""Slows down a client that sends faster than a role reads, in TCP instead of in libzmq.
+"""Uses TCP, rather than libzmq, to slow down a client that sends faster than a role can read.
 
 Normally libzmq does that: it stops reading a connection whose queue is full. But it can then abort the process (see
 `net.zmtp_heartbeats`). So the queue of a port gets no limit, and `net.backlog` counts the unread messages of each

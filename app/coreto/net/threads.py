@@ -38,7 +38,7 @@ def escalate(failure: ThreadError) -> NoReturn:
 
 
 class ThreadGroup:
-    """The threads of one owner. Any thread may call the methods."""
+    """A set of threads that are stopped and joined together. Any thread may call the methods."""
 
     def __init__(self, on_failure: Callable[[ThreadError], object] = escalate) -> None:
         """`on_failure` is called in a thread whose work has raised an exception, right before the thread ends."""

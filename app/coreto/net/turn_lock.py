@@ -1,4 +1,4 @@
-"""Lets the roles of one process run their turns one after another (docs/design/hot-path.md).
+"""Makes the roles in one process run their loop iterations (*turns*) one at a time (docs/design/hot-path.md).
 
 Python's threads share one interpreter lock, and release it on every ZeroMQ or SQLite call. With two busy roles, the
 system then switches threads several times for each message. A role that waits for the turn lock does not compete.

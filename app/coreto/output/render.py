@@ -43,7 +43,7 @@ EVERYTHING = DisplayOptions(all=True)
 
 
 class DateSeparator:
-    """The day of the last message shown. When the day changes, a line with the date is added."""
+    """Inserts a date line between messages from different days."""
 
     def __init__(self) -> None:
         self._last_day = day_of(time.time())

@@ -1,4 +1,4 @@
-"""Writes tables for spreadsheets."""
+"""Formats tables as CSV for spreadsheet programs."""
 
 from __future__ import annotations
 

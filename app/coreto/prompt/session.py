@@ -55,7 +55,7 @@ LEAVING_SECONDS = 1.0
 
 
 class Mode(Enum):
-    """Where the lines of a session come from."""
+    """The source of a session's input, such as a terminal or a script."""
 
     TERMINAL = auto()
     """A person at a full terminal."""

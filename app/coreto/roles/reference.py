@@ -42,8 +42,8 @@ heartbeats (see `journal.heartbeat_window`)."""
 
 
 class ReferenceRole(Role):
-    """One thread with one file and one ROUTER. If the cluster has a key, a second ROUTER accepts only programs that
-    have the key."""
+    """Runs the reference in one thread, with a database file and a ROUTER socket. If the cluster has a key, a second
+    ROUTER accepts only programs that have the key."""
 
     def __init__(
         self,

@@ -28,7 +28,7 @@ VERIFIED_IDS_MAX = 1_024
 
 
 class Sources:
-    """The sources of the connections to one ROUTER."""
+    """Identifies the sender behind each connection to a ROUTER socket: the teacher, or a computer's address."""
 
     def __init__(
         self, worker: Worker, socket: Socket, addresses: Iterable[str], rate: float, owner: OwnerSecret | None

@@ -1,8 +1,8 @@
 """Compares the coordinator that a cluster chooses under several faults with the best that it could have chosen.
 
-These are the invariants L7 and L8 of docs/design/replication.md. They look only at what a plain client experiences:
-its *wait* is the mean time until a write is both acknowledged and published. The wait under a given coordinator comes
-from a second cluster, which has the same faults and no handovers.
+These are the invariants L7 and L8 of docs/design/replication.md. They look only at what a plain client experiences: its
+*wait* is the mean time until a write is both acknowledged and published. To measure the wait under any given
+coordinator, a second cluster runs with the same faults and with handovers disabled.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ CHANGES_PER_FAULT = 2
 
 
 class Fault(NamedTuple):
-    """One of the `FAULT_KINDS`, at one server."""
+    """A fault to inject: its kind (one of `FAULT_KINDS`), and the affected server."""
 
     kind: str
     server: str

@@ -29,7 +29,7 @@ SUMMED_FIELDS = ("operations", "coordinators", "commits", "shown", "reads", "res
 
 
 class Task(NamedTuple):
-    """One seed of a campaign."""
+    """The seed and options for one simulation in a campaign."""
 
     seed: int
     servers: int

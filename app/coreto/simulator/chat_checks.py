@@ -89,7 +89,8 @@ def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation])
 
 
 class _Refusal(NamedTuple):
-    """A refused write. The coordinator checked it when its log ended between `first_index` and `last_index`."""
+    """A refused write. When the coordinator checked it, the last log index was between `first_index` and
+    `last_index`."""
 
     first_index: int
     last_index: int

@@ -1,7 +1,7 @@
 """Checks that load alone causes no election, handover or failed write (invariant L9 in docs/design/replication.md).
 
-A class with many unread messages reads all at once, while one client writes. Each read keeps its server busy for the
-time that the `WorkMeter` estimates, scaled to a very slow computer. The seed chooses the reads.
+Students with many unread messages all read at the same time, while one client writes. Each read keeps its server busy
+for the time that the `WorkMeter` estimates, scaled to a very slow computer. The seed chooses the reads.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ WRITE_SECONDS_MAX = 1.0
 
 
 class Crowd(LastingFaults):
-    """A healthy cluster and a class."""
+    """Simulates a class of students who all read from a healthy cluster at once."""
 
     def check_load(self, waves: int, level: str = "session") -> list[Operation]:
         """Let every student read once in each wave, whether or not the previous read was answered. Return the reads."""

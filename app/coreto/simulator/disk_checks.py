@@ -1,4 +1,5 @@
-"""The step checks that persist across a server's restarts: those for its disk and log repairs (see `step_checks`)."""
+"""Checks the preconditions of disk writes and log repairs (see `step_checks`). These checks keep their state across
+server restarts."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Config, Epoch, Position
 
 
 class EpochRecord:
-    """The observations about one epoch. The dictionaries are keyed by replica id."""
+    """The promises, entries and acknowledgements observed in one epoch. The dictionaries are keyed by replica id."""
 
     def __init__(self, epoch: Epoch) -> None:
         self.epoch = epoch

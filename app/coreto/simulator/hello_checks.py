@@ -10,7 +10,7 @@ from coreto.wire.peer import Hello, HelloReply, PeerMessage
 
 
 class HelloChecks:
-    """Checks one server, from one start to the next."""
+    """Checks the HELLO messages and replies of one server, until it restarts."""
 
     def __init__(self, replica: str, history: EpochHistory, fail: Callable[[str, str], None]) -> None:
         self._history = history

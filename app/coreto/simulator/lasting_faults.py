@@ -40,7 +40,8 @@ WRITE_PAUSE = 0.25
 
 
 class LastingFaults:
-    """A healthy cluster on a fast network, with one client. The checks raise `ViolationError`."""
+    """Injects a persistent fault into a healthy cluster with a fast network and one client. A failed check raises
+    `ViolationError`."""
 
     def __init__(self, seed: int, servers: int, settings: Settings = DEFAULTS, sink: Sink | None = None) -> None:
         profile = Profile(

@@ -140,7 +140,7 @@ class _Holder(msgspec.Struct):
 
 
 class _Claim(msgspec.Struct):
-    """A request for a name that has an owner. `time` is that of its latest log entry."""
+    """A request for a name that already has an owner. `time` comes from the request's latest log entry."""
 
     time: float
     digits: int = 0
@@ -150,7 +150,7 @@ class _Claim(msgspec.Struct):
 
 
 class _ContestedName:
-    """One contested name."""
+    """Models a name that several clients compete for: its owner, earlier holders and pending claims."""
 
     def __init__(self) -> None:
         self.holders: list[_Holder] = []

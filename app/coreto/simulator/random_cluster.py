@@ -38,7 +38,7 @@ SLOW_PARTS = ("disk", "processor", "links")
 
 
 class SeededCluster(Cluster):
-    """The cluster of one run."""
+    """A virtual cluster whose network and disk behaviour is chosen at random from a seed."""
 
     servers: Mapping[str, Server]
 

@@ -21,7 +21,8 @@ from coreto.wire.services import Incoming
 
 
 class _Arrival(NamedTuple):
-    """The cluster's commit index when a read arrived, and the state of the server's own epoch, if it had one."""
+    """The state when a read arrived: the cluster's commit index and, if the server was coordinating, its epoch and
+    latest APPEND number."""
 
     commit_index: int
     epoch: Epoch = EPOCH_ZERO

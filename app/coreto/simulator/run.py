@@ -75,7 +75,7 @@ ROWS_MAX = 1_000_000
 
 
 class SeedReport(msgspec.Struct):
-    """The results of one run."""
+    """The results of the simulation for one seed."""
 
     seed: int
     servers: int

@@ -112,7 +112,7 @@ class Part(msgspec.Struct, frozen=True):
 
 
 class ScriptPlayer(msgspec.Struct, frozen=True):
-    """A script that can be played."""
+    """A parsed protocol script, which a `Game` plays step by step."""
 
     name: str
     title: Words

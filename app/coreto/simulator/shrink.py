@@ -50,7 +50,7 @@ KINDS = (
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """A shrunk run that violates an invariant."""
+    """A run that violates an invariant, reduced to the faults needed to reproduce the violation."""
 
     seed: int
     servers: int

@@ -39,7 +39,7 @@ STEP_SECONDS = 0.05
 
 
 class SlowLinkCheck:
-    """Runs the phase on a calm cluster in which every server is up."""
+    """Runs the slow-link test. The cluster must have no active faults, and every server must be up."""
 
     def __init__(self, cluster: SeededCluster, bandwidth: float) -> None:
         """`bandwidth`: bytes per second from one server to another."""

@@ -21,7 +21,7 @@ from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Hello, Hell
 
 
 class StepChecks:
-    """Checks the steps of one server, from one start to the next."""
+    """Checks the precondition of each consensus step that one server takes, until it restarts."""
 
     def __init__(self, disk: Disk, history: EpochHistory, fail: Callable[[str, str], None]) -> None:
         """`fail` gets the label of the broken rule, and a description."""

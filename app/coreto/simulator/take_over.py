@@ -48,7 +48,8 @@ _BLANK = FirstMachine("lab", host="", base_port=0, client_rate=0.0, teacher="", 
 
 
 class Computer:
-    """A computer that can run `coreto up`. It has a server too, which answers with the computer's description."""
+    """A simulated computer that can run `coreto up`. It also runs a server, which reports the computer's `FirstMachine`
+    description on request."""
 
     def __init__(self, lab: Lab, name: str) -> None:
         self._lab = lab
@@ -187,7 +188,7 @@ class JoinedServer:
 
 
 class Lab:
-    """One run. `run` returns the violations, as sentences."""
+    """Simulates takeovers in one lab. `run` returns a description of each violation."""
 
     def __init__(self, seed: int) -> None:
         self.scheduler = Scheduler(seed)

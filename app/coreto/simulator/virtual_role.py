@@ -12,7 +12,7 @@ TIMER_MIN = 0.0005
 
 
 class VirtualRole(ABC):
-    """A server or the broker of a virtual cluster, which has no thread and no loop.
+    """The base class of simulated servers and the simulated broker, which run without a thread or a loop.
 
     New input or an expired alarm schedules one call of `_turn`, which represents one iteration of a real role's loop.
     """

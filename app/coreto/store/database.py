@@ -5,8 +5,8 @@ are on the disk. A server acknowledges a write only after that. A failed sync is
 unknown, and a second sync might report a false success (Rebello et al., ATC 2020).
 
 There are two kinds of errors. A `DiskError` is SQLite's own, and has no user-facing message. `unusable` turns it into a
-`StoreError`, which has one, and `explain` into a running role's halt reason. A *remedy* is the advice at the end of the
-message, such as wiping the server; it depends on who else has the data.
+`StoreError`, which has such a message, and `explain` turns it into a running role's halt reason. A *remedy* is the
+advice at the end of the message, such as wiping the server; it depends on who else has the data.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ KINDS: dict[Kind, str] = {
 
 
 class Step(NamedTuple):
-    """One step of the path."""
+    """One item of the learning path, such as a lesson, a puzzle or an exercise."""
 
     kind: Kind
     name: str

@@ -2,9 +2,9 @@
 
 A lesson is a series of slides, called *cards*. A typical card asks the class to vote on what will happen, runs an
 *action* on the cluster, and shows the result in a tab (a *lens*). Its *check* is a list of *facts*, such as
-`coordinator s3`. The answer is revealed once they are true, except those that a wrong choice predicts. Instead of the
-cluster, a card can show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send ana bia`. The
-*sheet* is the students' worksheet.
+`coordinator s3`. The answer is revealed once these facts hold; facts attached to a wrong choice are not required.
+Instead of the cluster, a card can show a *sandbox*: a small simulation or experiment, driven by *moves* such as `send
+ana bia`. The *sheet* is the students' worksheet.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ class Lesson(msgspec.Struct, frozen=True):
 
 
 class Plan(NamedTuple):
-    """A lesson, with the file locations that messages to its author refer to. Each `int` is a line number."""
+    """A parsed lesson, with the line numbers needed to report problems to its author. Each `int` is a line number."""
 
     lesson: Lesson
     actions: list[tuple[int, str]]

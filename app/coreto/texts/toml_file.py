@@ -63,7 +63,7 @@ class MissingFileError(TomlError):
 
 
 class TomlFile:
-    """The values of a TOML document, and the line of each key. `name` is how errors name the file."""
+    """The values of a TOML document, and the line of each key. `name` is the file name shown in errors."""
 
     def __init__(self, text: str, name: object) -> None:
         self.name = name

@@ -46,7 +46,7 @@ document.querySelector("button").onclick = () => {{
 
 
 class LabReport(msgspec.Struct, frozen=True):
-    """The contents of a page, in the language of the reader."""
+    """The contents of a scenario's HTML report, in the reader's language."""
 
     name: str
     """File name of the page and of the saved picture, without an extension."""

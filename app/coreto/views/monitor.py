@@ -66,7 +66,7 @@ SENTENCES = {
 
 
 class Invariant(Protocol):
-    """One invariant."""
+    """A rule that the monitor checks against every journal event."""
 
     def check(self, event: Event) -> Iterator[Violated]:
         """Check an event, and yield the violations that it reveals."""

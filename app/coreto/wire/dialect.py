@@ -1,7 +1,7 @@
 """Translates messages for programs whose field names and values differ from Coreto's.
 
 A *dialect* is a file with tables of names (docs/design/protocol.md §4, rule 7). With `services = {postar = "publish"}`
-among its rules for requests, a client's request for the `postar` service is read as one for `publish`.
+among its rules for requests, a client's `postar` request is treated as a `publish` request.
 
 In every table of a dialect, the name on the left is translated to the name on the right. Replies and publications also
 keep Coreto's field names, so Coreto's clients understand every dialect.

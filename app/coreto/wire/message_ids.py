@@ -1,7 +1,7 @@
 """Computes the journal's message ids, which match each `Sent` event with its `Received`.
 
-Messages carry no id, so the sender and the receiver each compute it from the message's fields. It has the sender's
-replica id or name, its incarnation (its start count) if the message contains that, and its Lamport timestamp, which
+Messages carry no id, so the sender and the receiver each compute it from the message's fields. An id consists of the
+sender's replica id or name, the sender's incarnation (start count) if available, and the Lamport timestamp, which
 increases with each message. For example, `3f9a01bc.2.417` is the message with the Lamport timestamp 417 from the second
 start of the replica `3f9a01bc…`.
 """

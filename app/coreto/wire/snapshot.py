@@ -1,7 +1,7 @@
 """The content of a snapshot: the state of the chat, as rows of the tables that are derived from the log.
 
-A server that is far behind copies it from another, instead of applying every entry. One such copy is a *transfer*. It
-consists of *pages* of rows, and ends with a `SnapshotEnd` (docs/design/replication.md §10).
+A server that is far behind copies a snapshot from another server, instead of applying every entry. One such copy is a
+*transfer*. It consists of *pages* of rows, and ends with a `SnapshotEnd` (docs/design/replication.md §10).
 """
 
 from __future__ import annotations

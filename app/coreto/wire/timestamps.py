@@ -1,4 +1,4 @@
-"""Reads the Lamport and wall-clock timestamps that external programs send, and writes the latter
+"""Parses the Lamport and wall-clock timestamps that external programs send, and formats wall-clock timestamps
 (docs/design/protocol.md §4, rules 3 and 4).
 
 A Lamport timestamp that is invalid or too large is ignored: a single 2^63 in the log would raise every Lamport clock

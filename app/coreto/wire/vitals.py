@@ -1,6 +1,6 @@
 """The measurements that voters exchange to decide who is fit to coordinate (replication.md §6.6).
 
-The keys are those of release 0.10, which ignores the fields that it does not know.
+The key names stay compatible with release 0.10, which ignores unknown fields.
 """
 
 from __future__ import annotations

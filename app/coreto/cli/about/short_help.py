@@ -14,7 +14,7 @@ INDENT = "  "
 
 
 class Group(NamedTuple):
-    """Commands under one heading, as names separated by spaces."""
+    """A section of the help text: a heading, and the space-separated names of its commands."""
 
     heading: str
     first: str

@@ -3,8 +3,8 @@
 This module turns the flags into a `Benchmark`, and prints the results; `coreto.benchmark` does the measuring. Each run
 starts this command again as `coreto bench load`, which generates the load.
 
-A *case* is one combination of the flags' values, such as 8 clients with a window of 64. A `Figure` has all runs of one
-case; its `void` says why one of them is invalid.
+A *case* is one combination of the flags' values, such as 8 clients with a window of 64. A `Figure` combines all runs of
+one case. If a run was invalid, the `void` field gives the reason.
 """
 
 from __future__ import annotations

@@ -55,7 +55,8 @@ REFERENCE = "reference"
 
 
 class Admin:
-    """The ZeroMQ context, the addresses, and the output format of one command."""
+    """Looks up servers and sends them requests for one `coreto admin` command. Holds the ZeroMQ context, the addresses
+    and the output format."""
 
     def __init__(self, context: Context, options: argparse.Namespace) -> None:
         self.context = context

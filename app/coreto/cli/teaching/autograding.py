@@ -25,7 +25,8 @@ from coreto.tools.compose.folders import name_list
 
 
 class ResultFiles:
-    """The files are rewritten as results arrive, so they are valid even if an autograder kills the command."""
+    """Writes the JUnit and Gradescope files. They are rewritten as results arrive, so they are valid even if an
+    autograder kills the command."""
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.due = EXERCISES.get(name_in(options.due_exercise or ""))

@@ -1,8 +1,8 @@
 """Reads a class's exercise submissions from folders and archives.
 
 This is the first step of `coreto simulate FOLDER`; `class_roster` and `class_table` follow. A solution is a file with a
-subclass of `Node`. This module scans the source for one without running anything. A file without one runs only if a
-solution imports it.
+subclass of `Node`. This module detects solutions by scanning their source, without running it. Other files run only if
+a solution imports them.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, 
 
 
 class Content(Enum):
-    """The detected kind of a file."""
+    """Classifies a submitted file by whether it may contain a solution."""
 
     NODE = auto()
     """A Python file or a notebook that seems to have a subclass of `Node`."""

@@ -54,7 +54,8 @@ def helper_paths(file: ClassFile, *, only_importable: bool = False) -> set[Path]
 
 
 class ProjectRules(NamedTuple):
-    """What the teacher assigned, and what the teacher provided to the class."""
+    """Identifies the solutions among a student's files, given the assigned exercise and the teacher's helper
+    modules."""
 
     due: Exercise | None = None
     library: Helpers = NO_HELPERS

@@ -34,7 +34,7 @@ MANUAL_FOLDER = "exercises"
 
 
 class Entry(NamedTuple):
-    """A row of the table, before any file has run."""
+    """A row of the teacher's results table, before its solution is tested."""
 
     hand_in: str
     name: str

@@ -146,7 +146,7 @@ def run_exercise(
 
 
 class _Session:
-    """One test of one file, and its result."""
+    """Tests one exercise file, then prints or saves the result."""
 
     def __init__(
         self,

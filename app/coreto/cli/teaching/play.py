@@ -1,9 +1,9 @@
 """`coreto play`: plays a protocol script at the terminal, one step at a time.
 
 A script is a fixed sequence of deliveries, timeouts and crashes among simulated servers (docs/design/scripts.md). Its
-comments, the *story*, explain each step. It can name a safety *rule*, which the user switches off with `without` to see
-what goes wrong. In this file, as in `simulator.script_player`, a *lesson* is such a parsed script, and a `Game` is one
-playthrough.
+comments, the *story*, explain each step. A script can name a safety *rule*, which the user switches off with `without`
+to see what goes wrong. In this file, as in `simulator.script_player`, a *lesson* is such a parsed script, and a `Game`
+is one playthrough.
 """
 
 from __future__ import annotations

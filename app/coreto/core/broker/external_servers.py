@@ -1,7 +1,7 @@
 """The part of the broker that serves external servers: students' own programs, which answer on a ZeroMQ REP socket, and
 share no log with Coreto's servers (replication.md §7).
 
-If the broker has both external servers and Coreto's own, every other client is served by the external ones. A client
+If the broker has both external servers and Coreto's own, it assigns new clients to the two kinds alternately. A client
 stays with one kind of server, because the other kind does not have its messages.
 
 Each request is sent once, to the next external server in turn. There are no retries, because these servers would

@@ -56,7 +56,7 @@ class _TokenBucket(msgspec.Struct):
 
 
 class RateLimit(Generic[Refusal]):
-    """The buckets of all clients, and the delayed refusals."""
+    """Keeps a token bucket for each client, and holds refusals until their delay has passed."""
 
     def __init__(self, rate: float) -> None:
         """`rate`: the maximum number of requests per second from one client, or 0 for no limit."""

@@ -1,7 +1,8 @@
 """Tracks whether a server answers reads promptly (replication.md §7).
 
-The broker times one read at each server. A server that is late gets no more reads as long as a responsive one is
-available. It gets *trials* instead: spare copies of reads that another server answers, so no client waits for them.
+For each server, the broker times one read at a time. A server that is late gets no more reads as long as a responsive
+one is available. It gets *trials* instead: spare copies of reads that another server answers, so no client waits for
+them.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ LOST_SECONDS = 5.0
 
 
 class ReadSpeed:
-    """The timing of the reads on one connection."""
+    """Times one server's replies to reads, and decides whether the server is slow."""
 
     def __init__(self) -> None:
         self._timed_number = 0

@@ -31,7 +31,7 @@ REFUSED_MAX = 16
 
 
 class WaitingCluster(msgspec.Struct):
-    """A cluster that is not served."""
+    """A cluster whose servers send heartbeats, but which the broker or reference is not serving yet."""
 
     since: float
     last_heartbeat_at: float

@@ -23,7 +23,8 @@ REGISTER_INTERVAL = 0.3
 
 
 class BrokerSession:
-    """The id of the session, the numbers of its writes, and the newest state that clients have seen."""
+    """Tracks the broker's session id, the sequence numbers of its writes, and the highest log index that clients have
+    seen."""
 
     def __init__(self) -> None:
         self.id = 0

@@ -58,7 +58,7 @@ class ChannelRow(NamedTuple):
 
 
 class ChannelIdentity(NamedTuple):
-    """A row of the `channel_ids` table."""
+    """A channel's current name, and details of its latest rename and topic change: a row of the `channel_ids` table."""
 
     name: str
     """The current name, or an empty string if the channel was deleted."""

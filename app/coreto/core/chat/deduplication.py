@@ -53,7 +53,8 @@ class EarlierAttempt(NamedTuple):
 
 
 class Deduplicator:
-    """The sessions of brokers, and the outcomes of recent writes by key and by id."""
+    """Detects repeated writes. Stores the brokers' sessions, and the outcomes of recent writes by key and by request
+    id."""
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables

@@ -12,7 +12,8 @@ PREFETCH_MAX = 128
 
 
 class EntryReader:
-    """Reads entries during one turn. It must not be kept for longer, since a batch may end with uncommitted entries."""
+    """Reads log entries in batches. Discard it after one iteration of the server's loop, because a cached batch may end
+    with uncommitted entries."""
 
     def __init__(self, log: ReplicatedLog, work: WorkMeter) -> None:
         self._log = log

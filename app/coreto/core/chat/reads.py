@@ -7,8 +7,8 @@ A text that a reader may not see is replaced with a note.
 is in `conversations`. A channel's id is the log index of its creation (`created`), and stays the same when the channel
 is renamed.
 
-"Topic" has two senses here. A `TopicRow`, in the `topics` table, is a channel or a user as the address of messages.
-`topic` and `topics` in a reply are the lines that describe channels.
+"Topic" has two senses here. In the `topics` table (`TopicRow`), it is a message destination: a channel or a user. In
+the reply fields `topic` and `topics`, it is a channel's one-line description.
 """
 
 from __future__ import annotations

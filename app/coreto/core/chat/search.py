@@ -62,7 +62,7 @@ def search(request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) ->
 
 
 class _Search:
-    """The work for one request."""
+    """Finds the messages that match one search request, newest first, until its CPU budget runs out."""
 
     def __init__(self, request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) -> None:
         self._indexer = indexer

@@ -12,7 +12,7 @@ from coreto.core.chat.tables import Tables
 
 
 class TopicRow(NamedTuple):
-    """A row of the `topics` table."""
+    """A user or a channel, with its message count: a row of the `topics` table."""
 
     last_seq: int
     """The number of messages in the channel, or of direct messages to the user."""

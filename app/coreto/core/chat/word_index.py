@@ -96,7 +96,7 @@ class SearchableText(NamedTuple):
 
 
 class Head(NamedTuple):
-    """The parts of `SearchableText.head`."""
+    """A message's author and its channel or receiver, decoded from `SearchableText.head`."""
 
     author: str
     target: str
@@ -140,7 +140,7 @@ class Segment(Protocol):
 
 
 class GrowingSegment:
-    """The newest segment; implements `Segment`."""
+    """The newest segment of the word index, which stays in memory until it is full. Implements `Segment`."""
 
     def __init__(self, first: int, entries_max: int) -> None:
         self.first = first

@@ -24,7 +24,7 @@ CHARACTER_COST = 0.1e-6
 
 
 class WorkMeter:
-    """A running total. To find the cost of a step, subtract the readings before and after it."""
+    """A running total of estimated CPU time. To find the cost of a step, subtract the readings before and after it."""
 
     def __init__(self) -> None:
         self.seconds = 0.0

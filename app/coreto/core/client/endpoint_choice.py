@@ -67,7 +67,7 @@ _PREFERS_EVERY_ADDRESS: Callable[[str], bool] = bool
 
 
 class Probe(NamedTuple):
-    """A request to send now. Pass its reply to `on_probe_reply`."""
+    """A request that tests an endpoint or looks for servers. Send it now, and pass its reply to `on_probe_reply`."""
 
     endpoint: Endpoint
     service: str

@@ -20,7 +20,7 @@ TRIPS_TO_CONNECT = 5
 
 
 class RoundTrips:
-    """The recent round trips to other computers, in seconds. The clients of a process share it, from any thread."""
+    """Recent round-trip times to other computers, in seconds. Thread-safe, and shared by all clients in a process."""
 
     def __init__(self) -> None:
         self._samples: tuple[float, ...] = ()

@@ -7,10 +7,10 @@ attempt succeeded and the outcome of one is unknown, the result is `unknown`.
 An error counts only if it is the reply to the latest attempt. An earlier attempt may fail although a later one
 succeeds, for example because the user has logged in since.
 
-While the broker is down, a request goes directly to a server. That weakens a refusal. A broker numbers the attempts
-that pass through it, so the servers never execute an earlier one once the log has a later one that was refused. Direct
-attempts have no such order. So if any attempt was direct, and one has no known outcome, we report a refusal as
-`unknown`: that attempt may still arrive and succeed.
+While the broker is down, a request goes directly to a server. A refusal then no longer proves that the write failed. A
+broker numbers the attempts that pass through it, so the servers never execute an earlier one once the log has a later
+one that was refused. Direct attempts have no such order. So if any attempt was direct, and one has no known outcome, we
+report a refusal as `unknown`: that attempt may still arrive and succeed.
 
 A client must never read an older state than it has seen (§8). For a read of the usual level, `session`, the broker
 ensures that, but it knows only the replies that it has passed on. So a read gets the level `linear` if it goes directly

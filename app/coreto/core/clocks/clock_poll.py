@@ -3,10 +3,10 @@
 The other server reads its clock at some moment between our request and its reply. If we assume that this was halfway
 between them, the error is at most half the round trip. So we ask a few times, and keep the fastest reply.
 
-A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of
-15.6 ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
-reading of the other clock makes the offset too small, and early readings of ours make it too large. They never add up,
-so the error grows by the larger of the two steps.
+A clock moves in steps, whose size is its *resolution*, so a reading may be up to one step too early. With steps of 15.6
+ms, a round trip of 1 ms mostly reads as zero. The *offset* is how far the other clock is ahead of ours. An early
+reading of the other clock makes the offset too small, and early readings of ours make it too large. These two errors
+have opposite signs, so the error grows by the larger of the two steps.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ UNKNOWN_RESOLUTION = 1 / 64
 
 
 class ClockPoll(msgspec.Struct, eq=False):
-    """The measurements of one clock in one round; times in seconds."""
+    """The measurements of one server's clock during a synchronization round. Times are in seconds."""
 
     name: str
     destination: str

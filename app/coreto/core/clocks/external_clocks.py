@@ -1,9 +1,9 @@
 """Lets the Berkeley algorithm (see `berkeley`) also read and set the clocks of external servers, such as a student's
 own, if the reference lists them.
 
-They understand the `clock` request in the course protocol, which returns the time or sets it. They do not count towards
-the average, because anybody can add a name to the reference's list. They are set only if the difference is larger than
-the error of the measurement.
+External servers understand the `clock` request in the course protocol, which returns the time or sets it. Their clocks
+do not count towards the average, because anybody can add a name to the reference's list. An external clock is set only
+if its offset exceeds the measurement error.
 """
 
 from __future__ import annotations

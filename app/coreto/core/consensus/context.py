@@ -19,7 +19,7 @@ from coreto.texts import Catalogue
 
 
 class Environment(msgspec.Struct, frozen=True, eq=False):
-    """The values that the driver gives a server at each start."""
+    """The clocks, random generator and settings that the driver passes to a server at each start."""
 
     clock: ApplicationClock
     lamport: Lamport

@@ -1,8 +1,8 @@
 """Decides whether this voter is *unfit* to coordinate, and who should replace it (replication.md §6.6).
 
 Each voter evaluates only itself. In every round it compares its `Vitals` with those of its peers. The round is *bad* if
-a peer reaches more (a majority, the broker, the proxy), or reaches the same and is far faster. A fault that all voters
-share therefore makes nobody unfit.
+a peer is better connected (to a majority, the broker and the proxy), or is equally well connected and far faster. A
+fault that all voters share therefore makes nobody unfit.
 
 One bad round proves little, so a `Debounce` turns the rounds into three states:
 
@@ -147,7 +147,7 @@ class Debounce:
 
 
 class Fitness:
-    """Whether this voter is fit, suspected or unfit."""
+    """Tracks whether this voter is fit to be coordinator, suspected of being unfit, or unfit."""
 
     def __init__(self) -> None:
         self.reason: UnfitReason | None = None

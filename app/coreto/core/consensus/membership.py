@@ -10,8 +10,8 @@ of the coordinator's own epoch (Ongaro's thesis §4.1, with the correction of 20
 
 A server's name, such as "s2", outlasts its disk. Its *replica id* does not, because that is created with the data
 folder. So s2 with a blank disk is a new replica under the old name, and the two are *namesakes*. The coordinator first
-removes the old one, and then adds the new one. In the other order three voters would become four, of which one is gone
-for good; if the new disk were lost too, the two intact servers would not be a majority.
+removes the old one, and then adds the new one. If it added the new one first, three voters would become four, of which
+one is gone for good; if the new disk were lost too, the two intact servers would not be a majority.
 
     {s1, old s2, s3}  ->  {s1, s3}  ->  {s1, s3, new s2}
 
@@ -67,7 +67,8 @@ class Learner(msgspec.Struct):
 
 
 class Replacement(NamedTuple):
-    """A coordinator has proposed to remove a voter that lost its disk, and will add `new_voter` next (M5)."""
+    """A voter replacement in progress: the coordinator has proposed removing a voter that lost its disk, and will add
+    `new_voter` next (M5)."""
 
     new_voter: Voter
     epoch: Epoch

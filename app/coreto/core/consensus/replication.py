@@ -42,7 +42,8 @@ class VoterLag(NamedTuple):
 
 
 class CoordinatorState:
-    """Replicates the log during one epoch. This is Raft's "volatile state on leaders", with its rules."""
+    """Replicates the log during one epoch. This is Raft's "volatile state on leaders", together with the rules for
+    leaders."""
 
     schedule_type = SendSchedule
     """The class that decides when a peer's next APPEND is due. `StreamCoordinatorState` has one for heartbeats only."""

@@ -29,7 +29,7 @@ from coreto.wire.vitals import UnfitReason
 
 
 class Reports:
-    """Creates the events of one server. The arguments identify servers by replica id, and the events by name."""
+    """Creates one server's journal events. The methods take replica ids, and convert them to server names."""
 
     def __init__(self, context: Context) -> None:
         self._name = context.identity.name

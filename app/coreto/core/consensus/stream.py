@@ -17,7 +17,8 @@ refuses all messages of the old coordinator.
 The stream may lose messages: somebody restores an older copy, or NATS did not sync before a power cut. A new
 coordinator that had never read the lost messages would find nothing wrong, and append other entries at their indexes.
 So each vote (promise) says how far its sender has read, and the new coordinator appends nothing until it has read as
-far. If the stream has lost those messages, that never happens: writes stop, and the logs do not diverge.
+far. If the stream has lost those messages, the coordinator can never catch up: writes stop, and the logs do not
+diverge.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ is `working` only after a majority has *confirmed* the coordinator during the ch
 coordinator then reports, for each voter, how far it is behind and how long it has been silent (a `Copy`). The
 supervisor reports which programs are running, and the reference lists the servers that send it heartbeats.
 
-The conclusions are based on replies, so a real firewall gives the same service and the same voters as the injected
+The conclusions are based on replies, so a real firewall yields the same service status and voter states as the injected
 fault `/partition`. The supervisor's list of injected faults adds what no reply shows: the sides of a partition without
 a coordinator, and a slow disk that no write has revealed yet.
 

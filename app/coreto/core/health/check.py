@@ -10,8 +10,8 @@ A check begins with three kinds of *questions*, all at once:
 - It asks each voter for its status, at the voter's own port.
 
 In a healthy cluster that takes one round trip. Otherwise the check repeats its questions for a while, because much of
-what looks like a fault ends within a second: a server that has just started has no contact with the coordinator yet. A
-state that the previous check found too (`Memory`) needs no such wait, so a persistent fault costs little.
+what looks like a fault ends within a second: a server that has just started has no contact with the coordinator yet. It
+skips this wait if the previous check found the same state (`Memory`), so checks stay fast during a persistent fault.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ _OUTAGES = ("no_quorum", "no_coordinator")
 
 
 class Question(NamedTuple):
-    """A request for `status`, or to the reference for `list`."""
+    """A request sent during a health check: `status` to a server or the broker, or `list` to the reference."""
 
     target: str
     """`BROKER`, `REFERENCE`, or the name of a server."""
@@ -75,7 +75,7 @@ _LIST = Question(REFERENCE)
 
 
 class Memory(msgspec.Struct, frozen=True):
-    """What a check passes on to the next one."""
+    """The cluster state, addresses and unresponsive programs that one health check remembers for the next."""
 
     state: ClusterState = ClusterState()
     silent: frozenset[str] = frozenset()
@@ -87,7 +87,8 @@ class Memory(msgspec.Struct, frozen=True):
 
 
 class ClusterCheck:
-    """Call `tick` at the start, after replies, and at `deadline`, until `is_done`."""
+    """The state machine of one health check. Call `tick` at the start, after replies, and at `deadline`, until
+    `is_done` is true."""
 
     def __init__(
         self,

@@ -15,7 +15,7 @@ SEARCHED_VOTERS_MAX = 9
 
 
 class Links:
-    """The links between servers. One that is cut in one direction counts as cut, because every message needs its
+    """The links between servers. A link that is cut in one direction counts as fully cut, because every message needs a
     reply."""
 
     def __init__(self, cuts: Iterable[tuple[str, str]]) -> None:

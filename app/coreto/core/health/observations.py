@@ -82,7 +82,7 @@ class ServerStatus(msgspec.Struct, frozen=True):
 
 
 class Observation(msgspec.Struct, frozen=True):
-    """A status, and when it arrived."""
+    """A server's status reply and its arrival time."""
 
     time: float
     status: ServerStatus
@@ -122,7 +122,7 @@ BrokerPath = Literal["works", "refuses", "unconfirmed", "stranded", "silent"]
 
 
 class Observations(msgspec.Struct, frozen=True):
-    """The result of one check. Times are those of the checking program's monotonic clock."""
+    """The raw data collected by one health check. Times come from the checking program's monotonic clock."""
 
     began_at: float
     statuses: Mapping[str, Observation] = {}

@@ -96,7 +96,7 @@ class Voter(msgspec.Struct, frozen=True):
 
 
 class ClusterState(msgspec.Struct, frozen=True):
-    """The conclusion from one check."""
+    """The state of the cluster, as determined by one health check."""
 
     service: Service = "unknown"
     coordinator: str = ""

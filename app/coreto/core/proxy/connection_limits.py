@@ -39,7 +39,7 @@ UNFINISHED_MAX = 64 * 1024 * 1024
 
 
 class Connection(msgspec.Struct):
-    """The state of one connection."""
+    """A connection's remote host, subscription count and traffic, as tracked for the port's limits."""
 
     host: str
     topics: int = 0

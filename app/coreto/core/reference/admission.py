@@ -21,7 +21,8 @@ from coreto.wire.services import EVERY_MACHINE, Heartbeat, Incoming, RankRequest
 
 
 class Admission:
-    """The cluster that is served, the computers that are silenced, and the rate limit for external servers."""
+    """Decides whether the reference accepts a server, based on its cluster, the silenced computers, and the rate limit
+    for external servers."""
 
     def __init__(self, settings: Settings, cluster: str, emit: Callable[[Effect], None]) -> None:
         """`cluster`: as for `ServedCluster`. `emit` queues an effect."""

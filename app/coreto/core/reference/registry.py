@@ -4,9 +4,9 @@ A server asks for its `rank` once and then sends heartbeats. After `reference_ex
 longer on the `list`, but keeps its rank. If the reference has lost its data, it accepts the ranks that the servers
 report. Safety never depends on the reference (rule M4 of replication.md).
 
-If the cluster has a key, the reference has a port that needs the key, and one that does not. Servers at the first are
-*trusted*, and those at the second are *external*. Without a key, all are trusted. An external server cannot change the
-data of a trusted one, takes no part in the formation of a cluster, and cannot choose its rank.
+If the cluster has a key, the reference has a port that needs the key, and one that does not. Servers that connect with
+the key are *trusted*, and the others are *external*. Without a key, all are trusted. An external server cannot change
+the data of a trusted one, takes no part in the formation of a cluster, and cannot choose its rank.
 """
 
 from __future__ import annotations

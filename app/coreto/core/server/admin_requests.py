@@ -1,7 +1,7 @@
 """Answers requests about the server itself: its state, its clock, elections, members.
 
 These requests do not go through the log, except a change of the voters (`promote`, `remove`). A request comes through
-the broker, from a follower, or directly to this server's own port. Who may do what depends on that, and on the sender:
+the broker, from a follower, or directly to this server's own port. Permissions depend on this route and on the sender:
 
 - Only a request to our own port may set our clock or call an election.
 - A sender at our own port is *trusted* if it has the cluster key, or none is needed. Anybody else, usually a student,
@@ -46,7 +46,7 @@ class _PendingChange(msgspec.Struct, frozen=True):
 
 
 class AdminRequests:
-    """Answers requests about one server."""
+    """Answers administrative requests to one server: status, clock, elections and membership."""
 
     def __init__(
         self,

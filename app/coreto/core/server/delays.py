@@ -1,4 +1,4 @@
-"""Measures what this server's disk, processor and links would add to a write (replication.md §6.6).
+"""Measures the latency that this server's disk, processor and links would add to a write (replication.md §6.6).
 
 Each figure is a mean over the last two seconds, so a stall or a lost message is weighted by the time it costs clients.
 A minimum or a median would hide it.
@@ -23,7 +23,7 @@ PEER_ROUNDS = 6
 
 
 class _Round(msgspec.Struct):
-    """The totals of one round."""
+    """The request count, disk sync times and longest stall in one measurement round."""
 
     began_at: float
     ended_at: float = inf
@@ -38,7 +38,7 @@ class _Round(msgspec.Struct):
 
 
 class OwnDelays:
-    """The delays of this machine, as of the latest round.
+    """Measures this machine's disk and processor delays. The figures are updated after each measurement round.
 
     A starved process cannot time its requests, because they wait unseen in its sockets. But it knows how long it meant
     to sleep, and so how late it woke up.
@@ -105,7 +105,7 @@ class OwnDelays:
 
 
 class RoundTrips:
-    """The latest probes on one link. A probe is identified by the time at which it was sent."""
+    """Measures round-trip times on one link from its latest probes. A probe is identified by its send time."""
 
     def __init__(self, retry_seconds: float) -> None:
         """`retry_seconds`: after how long a write that is lost on this link is sent again."""
@@ -149,7 +149,7 @@ class RoundTrips:
 
 
 class PeerDelays:
-    """The round trips to one other voter, and the vitals that it has sent."""
+    """The round-trip times to another voter, and the measurements (`Vitals`) that it has reported about itself."""
 
     def __init__(self, retry_seconds: float) -> None:
         self.round_trips = RoundTrips(retry_seconds)

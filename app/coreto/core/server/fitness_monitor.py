@@ -41,7 +41,7 @@ RETRY_HEARTBEATS = 2
 
 
 class FitnessMonitor:
-    """Runs the rounds of one server."""
+    """Periodically measures this server's speed and connectivity, to decide whether it is fit to be coordinator."""
 
     def __init__(
         self,

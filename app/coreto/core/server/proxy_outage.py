@@ -1,9 +1,9 @@
 """Keeps a coordinator's publications from being lost while it alone is cut off from the proxy (replication.md §8).
 
 A PUB socket drops messages silently, and a dead connection is noticed only seconds later. So the coordinator remembers
-when it published what. Once a peer shows that the proxy is still running, it moves the published index back to where
-the link may have failed, and stops publishing. Its successor continues from there, or it does so itself if the link
-recovers.
+when it published what. Once a peer reports that the proxy is still running, the coordinator moves the published index
+back to where the link may have failed, and stops publishing. Publishing resumes from that index when the link recovers
+or a new coordinator takes over.
 
 If no voter reaches the proxy, nothing is held back: a crashed proxy has lost its subscribers too.
 """

@@ -31,7 +31,7 @@ PAUSE_SECONDS_MAX = 0.1
 
 
 class ReadQueue:
-    """Queues the reads for which the server's state is recent enough."""
+    """Queues the reads that the server is up to date enough to answer, and releases a few in each loop iteration."""
 
     def __init__(self, work: WorkMeter) -> None:
         self._work = work

@@ -72,7 +72,7 @@ class _Phase(Enum):
 
 
 class Download:
-    """The state of one transfer."""
+    """The state of a snapshot that this server is downloading."""
 
     def __init__(self, source: str, transfer: TransferId, now: float) -> None:
         self.source = source

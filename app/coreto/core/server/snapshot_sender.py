@@ -35,7 +35,7 @@ TRANSFER_TIMEOUT = 20.0
 
 
 class Transfer:
-    """The snapshot for one server."""
+    """A snapshot that is being sent to one server, part by part."""
 
     def __init__(self, context: Context, chat: Chat, transfer: TransferId) -> None:
         self._log = context.log

@@ -34,7 +34,7 @@ class _TimerReport(NamedTuple):
 
 
 class StateReports:
-    """Compares a server's log and timer with its previous reports."""
+    """Records a journal event when a server's log or election timer has changed since the previous report."""
 
     def __init__(
         self, context: Context, replica: Replica, election: Election, address: str, chat: Chat | None = None

@@ -1,6 +1,6 @@
 """What a server reads from its disk when it starts.
 
-The driver fills it (`store.server`, or the simulator's disk), and passes it to `Node`.
+The driver loads a `StoredState` from `store.server` or the simulator's disk, and passes it to `Node`.
 """
 
 from __future__ import annotations

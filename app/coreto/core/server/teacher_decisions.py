@@ -23,7 +23,7 @@ them are applied."""
 
 
 class TeacherDecisions:
-    """Tracks the latest decision in the coordinator's log."""
+    """Tracks the latest entry in the coordinator's log that changes who may write."""
 
     def __init__(self, shared: SharedLog, log: ReplicatedLog, chat: Chat) -> None:
         self._consensus = shared

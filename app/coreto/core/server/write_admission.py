@@ -1,8 +1,8 @@
 """Decides on the coordinator whether a write may enter the log (replication.md §7, "Moderation").
 
 A write is forbidden if one of the teacher's decisions rules it out, or if it uses a name that belongs to somebody else.
-A forbidden write leaves nothing in the log. So nothing but our own tables backs its refusal, and they may be out of
-date. Like a linearizable read, the refusal therefore waits until they are known to be current (J2).
+A forbidden write leaves nothing in the log. The refusal is thus based only on our own tables, which may be out of date.
+Like a linearizable read, the refusal therefore waits until they are known to be current (J2).
 
 For example, we have muted Ana and are then cut off. A new coordinator unmutes her. Our table still forbids her write,
 but a refusal would be false. So we first ask a majority whether we are still the coordinator.

@@ -24,7 +24,7 @@ OWN_SHARE = 0.25
 
 
 class WriteEstimate:
-    """The estimate of one round."""
+    """The estimated write latency with this server as coordinator, from one round of measurements."""
 
     def __init__(
         self,

@@ -59,7 +59,7 @@ ANSWER_SECONDS = LATENCY_MAX + 0.01
 """Enough time for a message's receivers to send their replies."""
 
 _AFTER_RESTART = QUICK_DOWNTIME + 0.01
-"""A held or replayed message should arrive this long after a strike, when a briefly crashed node is up again."""
+"""How long after a strike a held or replayed message should arrive. By then, a briefly crashed node has restarted."""
 
 
 class World(Protocol):
@@ -78,10 +78,10 @@ class World(Protocol):
     def restart(self, node: int) -> None: ...
 
     def interrupt(self, node: int) -> None:
-        """Undo the end of the running handler, from its first store after a send or a report."""
+        """Roll the current handler back to just before the first `store` call that follows a send or a report."""
 
     def tear(self, node: int, rotation: int) -> None:
-        """Undo the end of the running handler, from one of its stores other than the first."""
+        """Roll the current handler back to a point between two of its `store` calls. `rotation` selects the point."""
 
     def post(self, request: Request) -> None:
         """Deliver a client request to a node."""
@@ -123,7 +123,7 @@ class Adversary:
         """When the last message that the adversary delayed or duplicated will arrive."""
 
     def aim(self, step: Step) -> bool:
-        """Strike if the step gives the cue. Return whether it did."""
+        """Inject the faults of any strike that this step triggers. Return whether a strike fired."""
         if self._world.judge.faults_end < math.inf:  # `tick` has declared the faults over
             return False
         cues = self._cue_finder.cues_in(step)
@@ -145,7 +145,8 @@ class Adversary:
             action()
 
     def tick(self) -> None:
-        """Strike without a cue if none comes in time, and set `Judge.faults_end` when the faults are over."""
+        """Fire the next strike if the wait for its cue has timed out. Set `Judge.faults_end` once all faults have
+        ended."""
         now = self._scheduler.now
         if self._strike_count < len(self._strikes):
             patience = min(max(2 * self._world.longest_timer, PATIENCE_MIN), PATIENCE_MAX)
@@ -159,7 +160,8 @@ class Adversary:
             judge.faults_end = min(judge.faults_end, max(now, self._last_arrival))
 
     def _wait_for_goal(self) -> None:
-        """Strike once the goal is met. If that takes too long, drop the remaining strikes.
+        """Fire the next strike once the nodes reach the judge's goal. If they take too long, drop the remaining
+        strikes.
 
         Further requests would only pile up at nodes that are slow or stuck.
         """
@@ -176,12 +178,12 @@ class Adversary:
     def _is_cue(self, strike: Strike, cues: list[Cue], step: Step) -> bool:
         if strike.cue not in cues or step.time <= self._last_strike_time + strike.pause:
             return False
-        # A node that is cut off keeps retrying, but reaches nobody, so striking it would be wasted. Only its news
-        # counts as a cue.
+        # A disconnected node keeps retrying without reaching anyone, so a fault there would be wasted. Such a node can
+        # only trigger strikes that wait for `Cue.NEWS`.
         return strike.cue is Cue.NEWS or not any(step.node in fault.cut_off_nodes for fault in self._open_faults)
 
     def _next_strike(self) -> Strike:
-        """End the faults that last until this strike, and return it."""
+        """Advance to the next strike and return it, ending any faults that were set to last until then."""
         self._strike_count += 1
         self._last_strike_time = self._scheduler.now
         for fault in [fault for fault in self._open_faults if fault.last_strike <= self._strike_count]:
@@ -216,7 +218,8 @@ class Adversary:
                     self._cut(victims, move)
 
     def _choose(self, victims: Victims, actor: int, partner: int | None, rotation: int) -> list[int]:
-        """Return the nodes that `victims` stands for. The partner comes first among the others, and bystanders last."""
+        """Resolve `victims` to node numbers. When choosing nodes other than the actor, prefer its partner to
+        bystanders."""
         if victims is Victims.ACTOR:
             return [actor]
         others = [node for node in self._nodes if node not in (actor, partner)]
@@ -236,7 +239,8 @@ class Adversary:
     # The moves
 
     def _cut_handler_off(self, actor: int, move: Move, rotation: int) -> None:
-        """If the move crashes the actor inside its handler, undo the rest of the handler, and crash the actor first."""
+        """Simulate a crash in the middle of the actor's handler, if the move calls for one. The rest of the handler is
+        undone, and the actor crashes before any other victim."""
         if actor in self._never_crash:
             return
         if move.harm is Harm.INTERRUPT:
@@ -353,7 +357,7 @@ class Adversary:
             self._open(move, downtime_min, downtime_max, restart)
 
     def _kill(self, node: int) -> None:
-        """Crash a node permanently, unless the judge would then stop requiring the goal."""
+        """Crash a node permanently, unless the remaining nodes could not be expected to reach the goal."""
         judge = self._world.judge
         if node in judge.up_since and judge.can_do_without(self._killed_nodes | {node}):
             self._killed_nodes.add(node)

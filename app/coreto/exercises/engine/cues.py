@@ -14,16 +14,16 @@ from coreto.exercises.trace import Report, Send, Step, StepKind, Store
 
 
 class CueFinder:
-    """Remembers what each node has sent and reported. It must see every handler's step, in order."""
+    """Detects cues by tracking what each node has sent and reported. Every handler step must be passed in, in order."""
 
     def __init__(self) -> None:
         self._outputs_ever: defaultdict[int, set[str | bytes]] = defaultdict(set)
         """For each node: its reports (as text) and its messages (as bytes) in the whole run."""
         self._outputs_since_start: defaultdict[int, set[str | bytes]] = defaultdict(set)
-        """The same, since the node's last start."""
+        """Like `_outputs_ever`, but only since the node last started."""
 
     def cues_in(self, step: Step) -> list[Cue]:
-        """Return the cues that this step gives. `STORE` appears once for each store."""
+        """Return the cues that occur in this step. `STORE` appears once per `store` call."""
         since_start = self._outputs_since_start[step.node]
         if step.kind is StepKind.RESTART:
             since_start.clear()
@@ -48,7 +48,8 @@ class CueFinder:
         return [Cue.REPORT, Cue.LEARNING if reporters else Cue.NEWS]
 
     def _cues_of_sends(self, step: Step, fresh_sends: list[Send]) -> list[Cue]:
-        """`fresh_sends` are the step's messages that its node has not sent since its last start."""
+        """Return the cues produced by a step's messages. `fresh_sends` holds only the messages that the node is sending
+        for the first time since it last started."""
         partner = partner_of(step)
         ever = self._outputs_ever[step.node]
         is_answer = any(send.receiver == partner and send.packed not in ever for send in fresh_sends)

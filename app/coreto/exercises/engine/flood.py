@@ -25,15 +25,16 @@ TICK_SECONDS = 0.25
 BUSY_ACTIONS = 1000
 """A tick with more actions than this is busy. The worked solutions stay below 200."""
 ACTIONS_PER_TICK_MAX = 20_000
-"""Only messages or timers that multiply reach this, or a timer of almost 0 s that keeps setting itself."""
+"""This limit is reached only if messages or timers multiply, or if a near-zero timer keeps restarting itself."""
 ACTIONS_PER_NODE_MAX = 4000
-"""Raises that limit for more than five nodes."""
+"""The per-node allowance, which raises `ACTIONS_PER_TICK_MAX` in clusters of more than five nodes."""
 ACTIONS_PER_LINK_AND_REQUEST, WORKLOAD_ACTIONS_MAX = 4, 500_000
-"""Raises it for a long workload: each node may relay every request to every other, with an acknowledgement and a
-timer, and all at once when a partition heals. The cap stops a real flood before it fills the memory."""
+"""These raise the per-tick limit for long workloads. When a partition heals, each node may relay every request to every
+other node at once, each with an acknowledgement and a timer. The cap stops a real flood before memory runs out."""
 GROWING_SECONDS_MAX = 5
 GROWTH_MIN = 1.02
-"""Without faults, busy traffic that grows by this factor in each of `GROWING_SECONDS_MAX` seconds is a flood."""
+"""Busy traffic counts as a flood if, with no faults, it grows by this factor every second for `GROWING_SECONDS_MAX`
+seconds."""
 LARGE_GROWING_SECONDS_MAX = 12
 """In a large cluster, news may legitimately keep spreading until the 10 s deadline."""
 EXAMINED_STEPS = 1000
@@ -46,7 +47,8 @@ def _raise_misuse(rule: str, sentence: str) -> NoReturn:
 
 
 class FloodGuard:
-    """Counts the actions of all nodes. With `expects_flood`, growth is a flood even before the traffic is busy."""
+    """Detects floods by counting the actions of all nodes. If `expects_flood` is true, sustained growth counts as a
+    flood even while traffic is light."""
 
     def __init__(
         self,
@@ -79,7 +81,8 @@ class FloodGuard:
         if not self.was_busy:
             return
         self._counts_by_line[line] += causes_step
-        # The failure names the line that raises it, so wait until the line that causes the most steps runs again.
+        # The failure is attributed to the line that is running, so raise it only from the line that causes the most
+        # steps.
         if self._action_count > self._actions_max and line == self._busiest_line():
             sentence = _(
                 "The nodes flooded the simulation with more than {count} messages, timers and other actions in "
@@ -101,10 +104,11 @@ class FloodGuard:
         self._action_count = 0
 
     def is_growing(self) -> bool:
-        """Whether busy traffic has grown in the last second. Raise `FailureError` if it has done so for too long."""
+        """Whether traffic is heavy and grew in the last second. Raise `FailureError` if it has been growing for too
+        long."""
         if not self.was_busy and not self._expects_flood:
             return False
-        # Sum the ticks of each of the last whole seconds. A stop is the index at which one such second ends.
+        # Total the actions in each recent full second. `stops` holds the tick index at which each second ends.
         stops = range(len(self._calm_counts), _TICKS_PER_SECOND - 1, -_TICKS_PER_SECOND)[: self._growing_seconds + 1]
         counts = [sum(self._calm_counts[stop - _TICKS_PER_SECOND : stop]) for stop in stops]  # the newest first
         has_grown = [later > earlier * GROWTH_MIN for later, earlier in pairwise(counts)]

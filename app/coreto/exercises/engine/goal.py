@@ -22,10 +22,10 @@ HOLD_TIMERS = 3
 HOLD_SECONDS_MIN, HOLD_SECONDS_MAX = 2.0, 20.0
 """The goal must hold for `HOLD_TIMERS` times the longest timer of the run, within these limits."""
 LONG_HOLD_PERIOD = 20
-"""For one seed in this many, the run without `strikes` must hold the goal for `HOLD_SECONDS_MAX`. The longest timer can
-mislead: a node may count many short timers before it acts."""
+"""Once in this many seeds, the run without `strikes` must hold the goal for `HOLD_SECONDS_MAX`. The longest timer isn't
+always a good guide, because a node may wait for many short timeouts before it acts."""
 LONG_HOLD_SEED = LONG_HOLD_PERIOD // 2
-"""The first such seed."""
+"""The first seed that requires the long hold period."""
 
 
 class GoalWatch:

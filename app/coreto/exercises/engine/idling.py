@@ -27,10 +27,11 @@ TIMEOUT_MARGIN = 2.5
 
 
 class PausableScheduler(Scheduler):
-    """Can postpone some actions while time goes on for the others."""
+    """A scheduler that can postpone selected actions while the others keep their original times."""
 
     def postpone(self, functions: Collection[object], seconds: float) -> bool:
-        """Delay each `partial` of these functions. If any other action is due meanwhile, only return False."""
+        """Delay all scheduled calls to `functions` (wrapped in `partial`) by `seconds`. If any other action is due
+        within that time, change nothing and return False."""
         queue = []
         for time, order, action in self._queue:
             if getattr(action, "func", None) in functions:
@@ -51,7 +52,8 @@ class _TimerHistory(NamedTuple):
 
 
 class IdleDetector:
-    """`read_states` returns a comparable state for each node, or None for a node whose state is unknown."""
+    """Detects when the nodes are idle. `read_states` returns a comparable state for each node, or None for a node whose
+    state is unknown."""
 
     def __init__(self, read_states: Callable[[], list[object]]) -> None:
         self._read_states = read_states
@@ -59,7 +61,7 @@ class IdleDetector:
         self._messages: set[tuple[int, int, bytes]] = set()
         self._timers: dict[tuple[int, str], _TimerHistory] = {}
         self._step_counts: list[int] = []
-        """For each tick since the last change."""
+        """The number of steps in each tick since the nodes last changed."""
 
     @property
     def steps_per_tick(self) -> float:
@@ -70,7 +72,7 @@ class IdleDetector:
         return seconds >= IDLE_SECONDS_MIN and seconds > longest_timer
 
     def observe_tick(self, steps: list[Step], random_step_count: int) -> None:
-        """`random_step_count` is how many of the steps drew a random number."""
+        """Record one tick's steps. `random_step_count` is the number of those steps that used a random number."""
         safe_steps = set()
         message_count = len(self._messages)
         has_outside_contact = False

@@ -18,7 +18,7 @@ class _HeldMessage(NamedTuple):
     cause: Step
     send: Send
     arrival_time: float
-    """When it would have arrived without the fault."""
+    """When the message would have arrived without the fault."""
 
 
 class _LossyCrash(NamedTuple):
@@ -51,7 +51,8 @@ class Network:
         self._held_messages: dict[Step, list[_HeldMessage]] = {}
 
     def add(self, fault_step: Step) -> bool:
-        """Start a fault, unless it is a duplication and those are disabled. Return whether it started."""
+        """Start a fault, and return whether it started. Duplication faults are skipped while `may_duplicate` is
+        false."""
         if _is_duplication(fault_step) and not self.may_duplicate:
             return False
         self._list_of(fault_step).append(fault_step)
@@ -59,7 +60,7 @@ class Network:
         return True
 
     def lose_messages_from(self, node: int) -> None:
-        """Let a crashed node's undelivered messages reach no receiver, one, or a random number of them."""
+        """Drop in-flight messages from a crashed node, so that they reach no receiver, just one, or a random subset."""
         crashes = self._crashes.setdefault(node, [])
         random = Random(f"{self._schedule.random_seed}/crash/{node}/{len(crashes)}")
         others = [other for other in self._schedule.nodes if other != node]
@@ -73,7 +74,7 @@ class Network:
             self.end(fault_step)
 
     def end(self, fault_step: Step) -> None:
-        """End a fault now, unless it is over."""
+        """End a fault now, if it is still active."""
         if self._scheduler.now < fault_step.time + fault_step.subject.duration:
             fault_step.subject = replace(fault_step.subject, duration=self._scheduler.now - fault_step.time)
             self._list_of(fault_step).remove(fault_step)
@@ -146,7 +147,8 @@ class Network:
             self._receive(cause, send)
 
     def _survives_crash(self, cause: Step, receiver: int) -> bool:
-        """Count a message against the first crash of its sender since it was sent, if there was one."""
+        """Return whether a message still arrives if its sender crashed after sending it. Each call uses up one of the
+        deliveries allowed by the first such crash."""
         for time, deliveries_left in self._crashes.get(cause.node, ()):
             if time >= cause.time:
                 deliveries_left[receiver] = deliveries_left.get(receiver, 0) - 1

@@ -29,13 +29,13 @@ from coreto.exercises.trace import Report, Send, Step
 DOWNTIME = 0.002
 """Short enough that most messages in flight reach the restarted node."""
 PARTITION_SECONDS_MAX = 0.9
-"""Overlapping partitions then stay within the manual's 4 s."""
+"""Keeps overlapping partitions within the 4 s limit stated in the manual."""
 _AFTER_STEP = 0.00013
 """Starts a fault just after a step. It isn't a multiple of a latency, so the fault rarely ties with another step."""
 
 
 class Shuffler:
-    """Passes each fault to `inject`, and records it in `faults`."""
+    """Picks random faults as the run proceeds. Each fault is passed to `inject` and recorded in `faults`."""
 
     def __init__(self, schedule: Schedule, inject: Callable[[Fault], None]) -> None:
         assert schedule.shuffle is not None

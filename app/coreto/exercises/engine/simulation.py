@@ -57,10 +57,10 @@ def collect_garbage_less_often() -> None:
 
 
 def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False, is_audited: bool = False) -> Run:
-    """Run the judge's schedule.
+    """Simulate the solution under the judge's schedule.
 
-    An audited run checks for shared state after every step, because a later step may undo a change. An inspected run
-    also records the node's variables, which is much slower.
+    With `is_audited`, check for shared state after every step, because a later step may undo a change. With
+    `is_inspected`, also record the node's variables, which is much slower.
     """
     simulation = _Simulation(solution, judge, is_inspected, is_audited or is_inspected)
     solution.monitor.steps = simulation.steps
@@ -174,7 +174,8 @@ class _Simulation:
             self.scheduler.at(request.time, partial(self._hosts[request.node].receive_request, request.content))
 
     def _inject(self, fault: Fault) -> None:
-        """Add one of the shuffler's faults. A link fault starts at once, to affect the running step's messages."""
+        """Inject a fault chosen by the shuffler. A link fault starts immediately, so that it affects the messages sent
+        in the current step."""
         if isinstance(fault, LinkFault):
             self.network.forget_past_faults()
             self._begin(Step(fault.time, StepKind.NETWORK, 0, fault))
@@ -213,7 +214,7 @@ class _Simulation:
 
 
 class _CrashPoint(NamedTuple):
-    """A store that a crash can prevent, and the host's state just before it."""
+    """A `store` call at which a crash can be simulated, with the host's state just before the call."""
 
     store: Store
     action_count: int
@@ -295,12 +296,14 @@ class _Host:
             self._scheduler.after(downtime, partial(self.start, StepKind.RESTART))
 
     def undo_late_store(self) -> None:
-        """Cut the running step off before its late store, if it has one. A crash must follow."""
+        """Roll the current step back to just before the first `store` call that follows a send or a report, if there is
+        one. The caller must then crash the node."""
         if self._late_store is not None:
             self._go_back_to(self._late_store)
 
     def undo_further_store(self, rotation: int) -> None:
-        """Cut the running step off between two stores, if it has several. A crash must follow."""
+        """If the current step made several `store` calls, roll it back to a point between two of them. The caller must
+        then crash the node."""
         if self._further_stores:
             self._go_back_to(self._further_stores[rotation % len(self._further_stores)])
 
@@ -389,7 +392,8 @@ class _Host:
         if crash is not None and step.time > crash.time + TRIGGER_SECONDS:
             crash = self._planned_crash = None
         if crash is not None and failure is None:
-            # A pending crash fires just before a late store, if there is one, regardless of its trigger.
+            # If the handler called `store` after a send or a report, a pending crash fires just before that call,
+            # regardless of its trigger.
             self.undo_late_store()
         has_new_report = self._perform_actions(step)
         simulation.record(step)

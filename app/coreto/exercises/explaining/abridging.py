@@ -1,8 +1,8 @@
 """Shortens the diagram of a failed run (a *counterexample*) for the terminal. The page and `--json` show more.
 
-`causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure has a
-*story* (its summary; see `story`) with decisive events, this keeps the steps that the story mentions. Otherwise it
-leaves out what only repeats earlier steps, but keeps the latest writes behind the evidence.
+`causes` has already chosen the steps that lead to the failure, but they may fill many screens. If the failure's summary
+(see `story`) has decisive events, the steps that it mentions are kept. Otherwise repeated steps are dropped, except for
+the latest writes that led to the judge's evidence.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from coreto.exercises.trace import FAULT_KINDS, StepKind
 CAUSES_MAX = 2
 """How many messages to trace back from an important step: the one it received, and the one that caused that."""
 WRITES_MAX = 3
-"""How many of a variable's latest writes are kept. A wrong write is often followed by correct ones before it shows."""
+"""How many recent writes to keep per variable. A bad write is often followed by correct ones before the bug becomes
+visible."""
 LAST_STEPS = 12
 """A failure without a story may have its cause anywhere, so the steps just before it are drawn too."""
 

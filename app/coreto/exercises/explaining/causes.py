@@ -38,7 +38,7 @@ LAST_STEPS_PER_NODE = 3
 def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
     """Return the steps of an inspected run that lead to its failure, and all faults.
 
-    With `is_abridged`, a long way into a loop is shortened, so that the reader still finds the round.
+    If `is_abridged` is true, drop some of the steps that lead up to a loop, so that the loop itself is easy to find.
     """
     assert run.failure is not None
     roots = [*run.failure.evidence, *last_timer_steps(run), *_interrupted_steps(run), *_first_losses(run)]
@@ -50,8 +50,8 @@ def relevant_steps(run: Run, *, is_abridged: bool = True) -> list[Step]:
     for node_steps in steps_of_stuck_nodes(run):
         roots += node_steps[-LAST_STEPS_PER_NODE:]
     steps = _with_causes(run, roots)
-    # While the diagram stays short, add context: the starts that set its timers, the arrivals of its messages, and then
-    # the arrivals of the answers to those.
+    # Add context while the diagram is still short: first the node starts that set its timers, then the deliveries of
+    # its messages, and then the deliveries of the replies.
     for find_extras in (_timer_setters, _arrivals, _arrivals):
         if len(steps) < SHORT_STEPS:  # there may be room for more
             more_roots = roots + find_extras(run, steps)
@@ -78,17 +78,18 @@ def loop_of(run: Run) -> Loop | None:
 
 
 def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
-    """Return the steps before the loop that explain it.
+    """Return the earlier steps that explain how the run entered the loop.
 
-    They gave each node its state at the start of the loop, or sent a message that arrives in the round. Such a sender
-    is left out if a step of the round executes the same lines.
+    These steps either produced a node's state at the start of the loop, or sent a message that arrives in the displayed
+    round. A sending step is omitted if a step in that round executes the same lines.
     """
     assert run.failure is not None
     steps = run.steps[: loop.start]
     senders = [step.cause for step in loop.round if step.cause and step.kind is StepKind.MESSAGE]
     repeated_paths = set(map(path_of, loop.round))
     earlier_roots = {*roots, *(sender for sender in senders if path_of(sender) not in repeated_paths)}
-    # With `is_late`, `_with_causes` explains the last state of each running node: here, as the loop begins.
+    # When `is_late` is set, `_with_causes` explains each running node's final state. Here that is its state at the
+    # start of the loop.
     chosen = _with_causes(
         Run(steps, run.failure._replace(is_late=True)), [step for step in steps if step in earlier_roots]
     )
@@ -96,24 +97,24 @@ def _way_into(loop: Loop, run: Run, roots: list[Step]) -> list[Step]:
 
 
 def _abridged(steps: list[Step], roots: list[Step], count_max: int) -> list[Step]:
-    """Keep the faults and the roots, and fill up to `count_max` with other steps, the latest first.
+    """Keep the faults and `roots`, then add other steps, newest first, until there are `count_max`.
 
-    The last step of each path through the student's code (`repetition.path_of`) is preferred to its repetitions.
+    If several steps take the same path through the student's code (`repetition.path_of`), the last one has priority.
     """
     last_of_each_path = set({path_of(step): step for step in steps}.values())
     essential = {step for step in steps if step in roots or step.kind in FAULT_KINDS}
-    # The sort is stable, and puts the last steps of paths at the end. So the reversed list has those first, and within
-    # each of the two groups the latest step first.
+    # The stable sort moves the last step of each code path to the end. After reversing, those steps come first, and
+    # both groups are ordered newest first.
     others = sorted((step for step in steps if step not in essential), key=last_of_each_path.__contains__)
     kept = essential.union(others[::-1][: max(count_max - len(essential), 0)])
     return [step for step in steps if step in kept]
 
 
 def steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
-    """Return the steps of each stuck node since its last start.
+    """Return each stuck node's steps since it last started.
 
-    Nodes count as stuck only if the judge can't point to a step, and nothing repeats. They are the nodes that are up
-    and have reported nothing, or else all that are up.
+    This applies only if the judge blames no step and the run doesn't end in a loop. The stuck nodes are the running
+    nodes that never reported anything or, if there are none, all running nodes.
     """
     assert run.failure is not None
     if run.failure.evidence or not run.failure.is_late or loop_of(run):
@@ -123,7 +124,8 @@ def steps_of_stuck_nodes(run: Run) -> list[list[Step]]:
 
 
 def idle_lives(run: Run) -> list[list[Step]]:
-    """Return the current life (`_last_lives`) of each node that is stuck, or that has no timer firing in the loop."""
+    """Return each idle node's steps since it last started (see `_last_lives`). A node is idle if it is stuck, or if
+    none of its timers fires during the run's final loop."""
     assert run.failure is not None
     loop = loop_of(run) if run.failure.is_late else None
     if loop is None:
@@ -133,7 +135,7 @@ def idle_lives(run: Run) -> list[list[Step]]:
 
 
 def last_timer_steps(run: Run) -> list[Step]:
-    """If a goal was missed, return each step that has left its node without a timer for the rest of the run."""
+    """If the run missed its goal, return the steps after which a node never had a timer running again."""
     assert run.failure is not None
     found = []
     for steps in _last_lives(run) if run.failure.is_late else ():
@@ -145,9 +147,9 @@ def last_timer_steps(run: Run) -> list[Step]:
 
 
 def is_first_timer(step: Step) -> bool:
-    """Whether this step is the firing of a timer that its node set at its first start.
+    """Whether this step handles a timer that was set when the node first started.
 
-    The diagram then needs no row for that start: it adds "set at its start" to the timer's row.
+    If so, the diagram can omit the row for the node's start, and label the timer "set at startup" instead.
     """
     return step.kind is StepKind.TIMER and step.cause is not None and step.cause.kind is StepKind.START
 
@@ -161,13 +163,13 @@ def _timer_setters(run: Run, steps: set[Step]) -> list[Step]:
 
 
 def _arrivals(run: Run, steps: set[Step]) -> list[Step]:
-    """Return the arrivals of these steps' messages, including those that changed nothing: ignoring one may be the
-    bug."""
+    """Return the steps that receive the messages sent by `steps`. Steps that changed nothing are included, because
+    ignoring a message may be the bug."""
     return [step for step in run.steps if step.kind is StepKind.MESSAGE and step.cause in steps]
 
 
 def _interrupted_steps(run: Run) -> Iterator[Step]:
-    """Yield the steps that a crash has cut off before a store."""
+    """Yield the steps that a crash interrupted just before a `store` call."""
     last_steps: dict[int, Step] = {}
     for step in run.steps:
         # A crash's `subject` is the store that it prevented, if any.
@@ -177,9 +179,9 @@ def _interrupted_steps(run: Run) -> Iterator[Step]:
 
 
 def _first_losses(run: Run) -> list[Step]:
-    """Return the first steps that lose a message after a request that a task's check has named.
+    """If a task's check cites a request as evidence, return the first few steps from then on whose messages were lost.
 
-    If a later read misses that request's value, following causes backwards can't show where the value got lost.
+    When a later read lacks the request's value, tracing causes backwards can't show where the value was lost.
     """
     assert run.failure is not None
     is_teachers_check = bool(run.failure.reports)
@@ -195,7 +197,7 @@ def _loses_message(step: Step) -> bool:
 
 
 def _last_lives(run: Run) -> list[list[Step]]:
-    """Return the current *life* of each of the `nodes_in_focus` that is up: its steps since it last started."""
+    """For each running node in `nodes_in_focus`, return its steps since it last started."""
     steps_by_node: dict[int, list[Step]] = {}
     for step in run.steps:
         if step.kind is StepKind.CRASH:
@@ -233,10 +235,10 @@ def _with_causes(run: Run, roots: Iterable[Step]) -> set[Step]:
 
 
 class _Lane:
-    """The steps of one node, and which of them are chosen for the diagram. A *position* is an index into these steps.
+    """Tracks which of one node's steps are chosen for the diagram. A *position* is an index into the node's steps.
 
-    Invariant: the steps that are left out between two chosen ones, taken together, do not change the node's state
-    (before a crash: its disk). So the diagram explains every value that it shows.
+    Invariant: the steps omitted between two chosen steps have no net effect on the node's state. (Just before a crash,
+    only the disk counts.) So the diagram explains every value that it shows.
     """
 
     def __init__(self, run: Run, node: int) -> None:
@@ -247,7 +249,7 @@ class _Lane:
         self._disks = [step.state.disk for step in self._steps if step.state]
         self._positions_by_state: dict[Hashable, list[int]] = {}
         self._first_firings: dict[Hashable, Step] = {}
-        """For each `_firing`, the first step that had it."""
+        """Maps each `_firing` key to the first step with that key."""
         self._chosen = [0]
         """The chosen positions, in order. Position 0, the node's first start, is here only so that every other one has
         a chosen predecessor. It is shown only if it is a root or a cause."""
@@ -271,7 +273,7 @@ class _Lane:
         return self._choose(self._positions[step])
 
     def choose_end(self) -> list[Step]:
-        """Return the steps that are needed for the node's last state."""
+        """Return the steps needed to explain the node's final state."""
         return self._choose(len(self._steps))
 
     def _choose(self, position: int) -> list[Step]:
@@ -305,6 +307,6 @@ class _Lane:
             path.append(stop)
 
     def _firing(self, step: Step) -> Hashable:
-        """Return what makes two firings of a timer equal: its name, and the states before and after."""
+        """Return a key for comparing timer firings: the timer's name, and the node's state before and after."""
         position = self._positions[step]
         return step.subject, self._states[position - 1], self._states[position]

@@ -67,10 +67,10 @@ __all__ = [
 
 VALUE_CHARACTERS_MAX = 300
 OUTLINE_CHARACTERS = 160
-"""In a longer message or stored value, lists show only their last item."""
+"""If a message or stored value is longer than this, only the last item of each list in it is shown."""
 LONG_TIMERS_MAX = 2
 ACTIONS_MAX = 20
-"""Maximum reports listed per step, and separately maximum other actions. The rest are only counted."""
+"""Maximum reports listed per step. The same limit applies separately to other actions; the rest are only counted."""
 TIMERS_MAX = 8
 """Maximum timers listed for a stuck node."""
 STEPS_MAX = 200
@@ -80,7 +80,7 @@ _STARTING = NodeState(is_up=True, variables={}, disk={}, timers=[])
 
 
 class ToldNode(msgspec.Struct, frozen=True):
-    """A node after a step, with each value as text."""
+    """A node's state after a step, with each value formatted as text."""
 
     is_up: bool
     variables: dict[str, str]
@@ -113,7 +113,8 @@ class ToldStep(msgspec.Struct, frozen=True):
     lines: list[int] = []
     """The lines of the main file that the handler executed, each once and in order; empty if the run was not traced."""
     path: str = ""
-    """`lines` and `repetitions` as a sentence. Only the steps of a round, and `_steps_with_path`, have it."""
+    """A sentence that describes `lines` and `repetitions`. Set only for the steps in a loop's round and those from
+    `_steps_with_path`."""
     helper_lines: list[str] = []
     """Like `lines`, for the other files: `util.py:12`."""
     edits: str = ""
@@ -128,11 +129,11 @@ class ToldEvent(NamedTuple):
     place: str
     sentence: str
     is_decisive: bool
-    """False for what any correct run does too, such as storing a client's text."""
+    """False for events that also occur in a correct run, such as storing a client's message."""
 
 
 def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
-    """Return the lines of the story that are decisive, or whose step is in the diagram."""
+    """Return the summary lines to display: the decisive events, and those whose step appears in the diagram."""
     numbers = _numbers(run)
     events = [event for event in story if event.is_decisive or event.step in numbers]
     return [ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive) for event in events]
@@ -176,7 +177,7 @@ def notes(run: Run) -> list[str]:
 
 
 def timer_sentences(run: Run) -> Iterator[str]:
-    """Say which nodes have run out of timers, and what each idle node is still waiting for when the run ends."""
+    """Describe which nodes have no timers left, and what each idle node is still waiting for when the run ends."""
     numbers = _numbers(run)
     last_steps = last_timer_steps(run)
     for step in last_steps:
@@ -193,7 +194,8 @@ def timer_sentences(run: Run) -> Iterator[str]:
 
 
 def long_timer_hints(run: Run) -> list[str]:
-    """Name running timers that are longer than the deadline, if the run has lasted long enough for that to matter."""
+    """Return hints about pending timers that are longer than the deadline, if the run lasted long enough for them to
+    matter."""
     assert run.failure is not None
     if not run.failure.is_from_judge or run.end_time < GOAL_SECONDS:
         return []
@@ -219,13 +221,14 @@ def _waiting_sentence(node: int, name: str, seconds: float) -> str:
 def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldStep]:
     """Describe the steps that lead to the failure of an inspected run.
 
-    Beyond `STEPS_MAX`, the middle keeps only the faults, the evidence, the round of a loop, and the steps of `story`.
+    If there are more than `STEPS_MAX`, omit steps from the middle. Faults, evidence, one round of a loop and the steps
+    in `story` are always kept.
     """
     assert run.failure is not None
     # The steps that get a "!". The failure's `evidence` is the steps that the judge points to.
     marked = {*run.failure.evidence, *last_timer_steps(run), *(steps[-1] for steps in steps_of_stuck_nodes(run))}
     loop = loop_of(run)
-    # Its keys are the steps of the round, and its values become their `repetitions`.
+    # Maps each step in the loop's round to its `repetitions` count.
     counts = loop.counts if loop else {}
     marked.update(loop.flooding_steps if loop else ())
     numbers = _numbers(run)
@@ -271,7 +274,8 @@ def tell(run: Run, node_count: int, story: Sequence[Event] = ()) -> list[ToldSte
 
 
 def _steps_with_path(run: Run, marked: set[Step]) -> set[Step]:
-    """Return the steps whose lines the diagram lists, apart from the round of a loop."""
+    """Return the steps for which the diagram lists the executed lines. Steps in a loop's round are handled
+    separately."""
     assert run.failure is not None
     is_teachers_check = bool(run.failure.reports)
     if is_teachers_check and run.failure.is_late:  # a check can name a request, but not the step that ignored it
@@ -284,7 +288,7 @@ def _numbers(run: Run) -> dict[Step, int]:
 
 
 def _remarks(run: Run, numbers: dict[Step, int]) -> dict[Step, str]:
-    """Return remarks on steps that need knowledge of other steps, such as "client retry"."""
+    """Return the step annotations that depend on other steps in the run, such as "client retry"."""
     assert run.failure is not None
     remarks = {step: _("set at startup") for step in numbers if is_first_timer(step) and step.cause not in numbers}
     request_ids = set()
@@ -313,7 +317,7 @@ def _remarks_on_duplicates(run: Run) -> Iterator[tuple[Step, str]]:
 
 
 def _remarks_on_disks(run: Run) -> Iterator[tuple[Step, str]]:
-    """Say what each restart finds on the disk."""
+    """Describe the contents of the node's disk at each restart."""
     disks: dict[int, dict[str, str]] = {}
     for step in run.steps:
         if step.kind is StepKind.CRASH and step.state is not None:
@@ -340,7 +344,8 @@ def _loop_sentences(run: Run, loop: Loop) -> Iterator[str]:
 
 
 def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
-    """Give the variables of each node that is up: after the round, and at the end if they still change."""
+    """Describe each running node's variables after one round of the loop, and again at the end of the run if they
+    changed."""
     assert run.failure is not None
     if not loop and not run.failure.is_late:
         return
@@ -362,7 +367,7 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
 
 
 def _repetition_sentences(run: Run) -> Iterator[str]:
-    """If the goal was missed, say how often a client has repeated each request that is among the evidence."""
+    """If the goal was missed, report how many times the client retried each request cited as evidence."""
     assert run.failure is not None
     for named in run.failure.evidence if run.failure.is_late else ():
         requests = [step for step in run.steps if step.is_client_request and step.subject is named.subject]
@@ -394,8 +399,8 @@ def _told_node(state: NodeState) -> ToldNode:
 
 
 def _sentence(step: Step, node_count: int) -> str:
-    """Return what happens in a step. Its `subject` is the message, the timer's name, the request, or the fault; in a
-    crash, the store that it has prevented."""
+    """Describe a step in one sentence. `step.subject` is the message, timer name, request or fault. For a crash, it is
+    the `store` call that was prevented."""
     node, subject = step.node, step.subject
     match step.kind:
         case StepKind.START:
@@ -445,7 +450,8 @@ def _link_sentence(fault: LinkFault) -> str:
 
 
 def _action_sentences(step: Step, disk: dict[str, str]) -> Iterator[str]:
-    """Describe the actions in order, and count those that don't fit. Stores update `disk`."""
+    """Describe a step's actions in order, giving only a count for those over the limit. Stored values are also written
+    to `disk`."""
     # Reports (True) have a limit of their own, so that other actions cannot hide the one that the failure is about.
     room = {True: ACTIONS_MAX, False: ACTIONS_MAX}
     skipped_count = 0

@@ -113,7 +113,7 @@ def _parse(text: str) -> _Collection | None:
 
 
 def _split(text: str, separator: str) -> list[str]:
-    """Split outside strings and brackets."""
+    """Split the text at each separator that is not inside a string or brackets."""
     parts, start, depth = [], 0, 0
     for token in _TOKEN.finditer(text):
         if token[0] in "[({":

@@ -19,7 +19,7 @@ class DiskChange(NamedTuple):
 
 
 class DiskCopies:
-    """Follows one text through the disks of all nodes."""
+    """Tracks which nodes have a given chat message on disk during a run."""
 
     def __init__(self, steps: list[Step], text: str) -> None:
         self.text = text
@@ -54,7 +54,8 @@ class DiskCopies:
         return step.state is not None and any(map(self._pattern.search, step.state.variables.values()))
 
     def count_in(self, value: object) -> int:
-        """Count the text in a value of any shape, including as a word in a longer string such as "3|m1"."""
+        """Count the occurrences of the text in an arbitrarily nested value, including inside longer strings such as
+        "3|m1"."""
         if isinstance(value, dict):
             return self.count_in([*value, *value.values()])
         if isinstance(value, list | tuple):

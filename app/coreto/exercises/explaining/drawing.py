@@ -55,7 +55,7 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
 
 
 def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
-    """Yield the lines of the story, each event with its step and its line in the solution."""
+    """Yield the lines of the failure summary, showing each event's step number and source line."""
     headings = _("step"), _("line")
     rows = [(event.number or "-", event.place, event.sentence) for event in story]
     place_width = max(map(len, (headings[1], *(event.place for event in story))))

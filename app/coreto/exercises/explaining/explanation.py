@@ -19,7 +19,8 @@ TEXT_COLUMNS = 100
 
 
 class Explanation:
-    """Without a failed run, as after a syntax error, it has only a place and a sentence."""
+    """The explanation of a failure. If no run took place, as after a syntax error, it has only a source location and a
+    message."""
 
     def __init__(self, path: Path, source: str, failure: Failure, failed_run: FailedRun | None = None) -> None:
         self.failure = failure

@@ -23,7 +23,7 @@ FLOODING_SHARE = 0.1
 
 
 class Loop(NamedTuple):
-    """The repeating end of a run."""
+    """The final part of a run, in which the same steps keep repeating."""
 
     start: int
     """The position of its first step in the run."""
@@ -35,9 +35,9 @@ class Loop(NamedTuple):
 
 
 def find_loop(run: Run, required_steps: Sequence[Step] = ()) -> Loop | None:
-    """Return the loop of a failed run whose steps have recorded their lines, if it has one.
+    """Return the loop at the end of a failed run, if there is one. The run must have been recorded with line tracing.
 
-    Each of `required_steps` that lies in the loop becomes part of the round.
+    Any `required_steps` inside the loop are included in its sample round.
     """
     assert run.failure is not None
     is_flood = run.failure.rule == FLOOD
@@ -75,15 +75,15 @@ def _node_and_path(step: Step) -> Hashable:
 def _start_of_loop(run: Run, is_flood: bool) -> int:
     """Return the position of the loop's first step.
 
-    The loop lies after the last fault and the last new request. A path that does not occur in the second half of that
-    part has stopped repeating, so the loop begins after the last step with such a path.
+    Only steps after the last fault and the last new request are considered. A code path that doesn't occur in the
+    second half of those steps has stopped repeating, so the loop starts after the last use of any such path.
     """
     steps = run.steps
     start = _end_of_disturbances(run, is_flood)
     if start == len(steps):
         return start
     middle = bisect_left(steps, (steps[start].time + run.end_time) / 2, lo=start, key=attrgetter("time"))
-    if is_flood:  # most steps of a flood may come in its last instant, so also halve by the number of steps
+    if is_flood:  # a flood's steps may be bunched at the very end, so also find the midpoint by step count
         middle = max(min(middle, (start + len(steps)) // 2), start + 1)
     lasting_paths = set(map(path_of, steps[middle:]))
     return max(
@@ -92,7 +92,8 @@ def _start_of_loop(run: Run, is_flood: bool) -> int:
 
 
 def _end_of_disturbances(run: Run, is_flood: bool) -> int:
-    """Return the position after the last start, fault, or new request. A client's retry is the same object."""
+    """Return the position after the last node start, fault or new request. Retries don't count as new; they are
+    recognized because they reuse the original request object."""
     end = 0
     network_end = 0.0
     request_ids = set()
@@ -108,7 +109,8 @@ def _end_of_disturbances(run: Run, is_flood: bool) -> int:
 
 
 def _one_of_each(candidates: list[Step], key: Callable[[Step], Hashable], loop_steps: list[Step]) -> set[Step]:
-    """Return the first candidate with each key. For a received message, add the step of the loop that sent it."""
+    """Return the first candidate for each distinct key. If a candidate receives a message sent within the loop, include
+    the sending step too."""
     in_loop = set(loop_steps)
     chosen: set[Step] = set()
     keys = set()

@@ -50,12 +50,13 @@ class Event(NamedTuple):
     """The solution line. None for a fault, or for something that the node didn't do."""
     sentence: str
     is_decisive: bool = True
-    """False for what any correct run does too, such as storing a client's text. The terminal's diagram draws the
-    messages that led to an event only if the event is decisive."""
+    """False for events that also occur in a correct run, such as storing a client's message. The terminal diagram shows
+    the messages that led to an event only if the event is decisive."""
 
     @property
     def place(self) -> str:
-        """The line as text. The bug is often in the condition around a call, so a sole caller's line comes first."""
+        """The formatted line number. If the function was called from just one line, that line is shown first, because
+        the bug is often in the condition around the call."""
         if self.line is None:
             return ""
         callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
@@ -102,7 +103,8 @@ class _Teller:
     # The chat
 
     def chat_events(self, texts: tuple[str, ...]) -> Iterator[Event]:
-        """`texts` are the text that was shown or confirmed first, and perhaps the one that took its place."""
+        """Yield the events that explain a chat failure. `texts` holds the chat message that was shown or confirmed
+        first, followed by the one that replaced it, if any."""
         evidence = self._failure.evidence
         lost, *rivals = (DiskCopies(self._steps, text) for text in texts)
         yield from self._disk_events(lost)
@@ -113,8 +115,8 @@ class _Teller:
             yield from self._disk_events(rival)
             yield self._report_of(rival, evidence[-1])
 
-        # The harm is done where the text first leaves a disk, and where a node shows another text in its place. If a
-        # different coordinator from the text's original one caused that, show how it was elected.
+        # The damage happens when the text is first removed from a disk, or when a node shows another text in its place.
+        # If a new coordinator was responsible, show how it was elected.
         harmful_steps = [change.step for change in lost.changes if change.count_after == 0][:1] + list(evidence[1:])
         first_win = self._win_behind(evidence[0])
         for win in dict.fromkeys(map(self._win_behind, harmful_steps)):
@@ -127,15 +129,15 @@ class _Teller:
                 yield from self._win_events(first_win, lost)
                 yield from self._restarts_of_shared_voters(first_win, win)
         for step in harmful_steps:
-            # A follower did the harm because of a message, so show who sent that.
+            # A message made a follower lose or replace the text, so show the sender.
             if step.kind is StepKind.MESSAGE and not self._is_coordinator(step):
                 yield _send_event(step)
 
     def _disk_events(self, copies: DiskCopies) -> Iterator[Event]:
-        """Yield the stores that add or remove the text.
+        """Yield an event for each `store` call that adds the text to a disk or removes it.
 
-        Only some nodes are included: those in the failure's evidence, the first that stored the text, and the first
-        that lost it. The others appear only in the count of disks, in `_report_of`.
+        This covers only the nodes in the failure's evidence, the first node to store the text, and the first to lose
+        it. Other nodes only contribute to the disk count in `_report_of`.
         """
         nodes = {step.node for step in self._failure.evidence}
         nodes |= {change.step.node for change in copies.changes[:1]}
@@ -169,8 +171,8 @@ class _Teller:
             yield Event(crash, None, _("node {node} crashes and loses {text}", **fields))
 
     def _unloaded_events(self, copies: DiskCopies) -> Iterator[Event]:
-        """Yield each restart that leaves the text on a node's disk, but not in its variables, where it was before the
-        crash."""
+        """Yield each restart after which a node failed to reload the text: it was in memory before the crash, but is
+        now only on disk."""
         for restart in (step for step in self._steps if step.kind is StepKind.RESTART):
             before_crash = self._previous[self._previous[restart]]
             is_forgotten = copies.is_in_memory(before_crash) and not copies.is_in_memory(restart)
@@ -180,9 +182,10 @@ class _Teller:
                 yield Event(restart, None, sentence + _of_lines(restart))
 
     def _report_of(self, copies: DiskCopies, step: Step) -> Event:
-        """Return the event in which this step confirms or shows the text, and whether too few disks have it.
+        """Return the event for a step that confirms or shows the text, noting if too few nodes have the text on disk.
 
-        If the text is missing at the end of the run (`is_late`), the evidence is its ✓. Otherwise it is a shown chat.
+        If the text is missing at the end of the run (`is_late`), the event is its confirmation (✓). Otherwise it is a
+        report of the node's chat.
         """
         key = "confirmed" if self._failure.is_late else "chat"
         report = next(report for report in _reports(step) if copies.count_in(report.result.get(key)))
@@ -197,13 +200,14 @@ class _Teller:
         return Event(step, report.line, sentence)
 
     def _win_behind(self, step: Step) -> Step | None:
-        """Return the win of the coordinator that made this step, or that sent its message."""
+        """Find the coordinator that ran this step or sent its message, and return the step in which it was elected."""
         if step.kind is StepKind.MESSAGE and step.cause and not self._is_coordinator(step):
             step = step.cause
         return self._win_before(step)
 
     def _is_coordinator(self, step: Step) -> bool:
-        """Guess whether the node is coordinator after this step: the variable that its last win set is unchanged."""
+        """Guess whether the node is coordinator after this step, by checking that its role variable hasn't changed
+        since it last won an election."""
         win = self._win_before(step)
         if win is None or win.state is None or step.state is None:
             return False
@@ -211,9 +215,11 @@ class _Teller:
         return step.state.variables.get(name) == win.state.variables[name]
 
     def _win_before(self, step: Step) -> Step | None:
-        """Guess the step, up to this one, in which this node became coordinator; None if it has not since its start.
+        """Guess the step, at or before `step`, in which the node became coordinator. Return None if it hasn't won since
+        it last started.
 
-        That is the last step in which a message changed a role-like variable, and made the node send several messages.
+        The guess is the latest step in which the node received a message, changed a role-like variable and sent several
+        messages.
         """
         while not (step.kind is StepKind.MESSAGE and self._role_changes(step) and len(_sends(step)) > 1):
             if step.kind is StepKind.RESTART or step not in self._previous:
@@ -226,7 +232,8 @@ class _Teller:
         return [name for name, text in self._changes(step).items() if _ROLE.fullmatch(text)]
 
     def _win_events(self, win: Step, copies: DiskCopies) -> Iterator[Event]:
-        """Yield a win, preceded by its request and votes. Note whether the winner and each voter have the text."""
+        """Yield the events of an election: the vote request, the votes and the win. The events say whether the winner
+        and each voter have the text."""
 
         def subject(step: Step) -> str:
             if not copies.is_known_at(step):
@@ -284,7 +291,7 @@ class _Teller:
             yield from self._restarts_of_shared_voters(wins[0], wins[1])
 
     def _own_report(self, step: Step) -> Step | None:
-        """Return the step, if any, in which the reported coordinator made the same report about itself."""
+        """Given a step that names a coordinator, return the step in which that coordinator announced itself, if any."""
         result = _last_report(step).result
         if result["coordinator"] == step.node:
             return step
@@ -292,10 +299,10 @@ class _Teller:
         return next((other for other in own_steps if result in (report.result for report in _reports(other))), None)
 
     def _unanswered_events(self, win: Step) -> Iterator[Event]:
-        """Explain why a node has won the bully election although a higher one was up.
+        """Explain why a node won the bully election even though a higher node was up.
 
-        It won when its timer expired. So show what happened to the messages that it sent to higher nodes when it set
-        that timer: each was not answered, or its answer did not prevent the win.
+        The node won when its timer expired, so show what happened to the messages it sent to higher nodes when starting
+        that timer. Each one either got no reply, or got a reply that didn't stop the node from winning.
         """
         call = win.cause if win.kind is StepKind.TIMER else None
         for arrival in self._arrivals_of(call):
@@ -323,8 +330,8 @@ class _Teller:
     def _answers(self, win: Step) -> list[Step]:
         """Guess the steps in which the winner received its votes, in order.
 
-        They are `win` itself, and the earlier messages of the same kind that changed a variable of the node. The search
-        stops at the node's last timer or start, where its candidacy probably began.
+        These are `win` itself, plus earlier steps in which the same kind of message changed one of the node's
+        variables. The search goes back to the node's last timeout or start, where its candidacy probably began.
         """
         answers = []
         step = win
@@ -336,12 +343,14 @@ class _Teller:
         return answers[::-1]
 
     def _request_events(self, win: Step) -> Iterator[Event]:
-        """Yield the sending of the request that the winning vote answers, unless the vote was sent from a timer."""
+        """Yield the event for the request that led to the deciding vote. Yield nothing if a timer triggered that
+        vote."""
         if win.kind is StepKind.MESSAGE and win.cause and win.cause.kind is StepKind.MESSAGE:
             yield _send_event(win.cause)
 
     def _restarts_of_shared_voters(self, win: Step, other_win: Step) -> Iterator[Event]:
-        """Yield the restarts of each node that voted for both winners, between its votes: it may have forgotten one.
+        """For each node that voted for both winners, yield its restarts between the two votes. A restart may have made
+        it forget the first vote.
 
         A winner counts as having voted for itself.
         """
@@ -352,7 +361,8 @@ class _Teller:
                     yield from self._restarts(*sorted((one, other), key=self._steps.index))
 
     def _restarts(self, first: Step, last: Step) -> Iterator[Event]:
-        """Yield the restarts between two steps of one node, each with its disk, the last store, and what it forgot."""
+        """Yield a node's restarts between two of its steps, along with its disk contents, its last `store` call and the
+        variables it lost."""
         for position in range(self._steps.index(first), self._steps.index(last)):
             step = self._steps[position]
             if step.node == last.node and step.kind is StepKind.RESTART and (crash := self._previous[step].state):
@@ -382,7 +392,8 @@ class _Teller:
 
 
 def _evidence_events(failure: Failure) -> Iterator[Event]:
-    """Yield the steps that the judge has named. None is decisive: the bug shows there, but may lie anywhere before."""
+    """Yield an event for each step that the judge cited. These aren't marked as decisive, because they only show the
+    symptom; the bug may be in any earlier step."""
     reports = failure.reports or [_last_report(step) if _reports(step) else None for step in failure.evidence]
     for step, report in sorted(zip(failure.evidence, reports, strict=True), key=lambda pair: pair[0].time):
         if isinstance(report, Send):
@@ -403,7 +414,8 @@ def _evidence_events(failure: Failure) -> Iterator[Event]:
 
 
 def _last_restart(steps: list[Step], evidence: tuple[Step, ...]) -> list[Event]:
-    """Return the last restart between a node's evidence and the final evidence, where it may have lost some state."""
+    """Return the last restart that may have erased relevant state: one that comes after the node's own evidence step,
+    but before the final evidence step."""
     if any(step.kind is StepKind.RESTART for step in evidence):
         return []
     remaining = set(evidence)

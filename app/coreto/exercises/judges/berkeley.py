@@ -25,7 +25,8 @@ class _Reading(NamedTuple):
 
 
 class BerkeleyJudge(Judge):
-    """The clocks must agree on a time between the slowest and the fastest one, and stay together."""
+    """Checks that the clocks converge on a time between the slowest and the fastest clock, and then stay
+    synchronized."""
 
     report_forms = ({"time": float},)
 
@@ -39,8 +40,8 @@ class BerkeleyJudge(Judge):
 
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
-        """Return at most one node that crashes permanently. Never the highest: it coordinates, and nobody replaces
-        it."""
+        """Pick at most one node to crash permanently. The highest node is never picked, because it is the coordinator
+        and can't be replaced."""
         return random.sample(nodes[:-1], random.randint(0, 1))
 
     def can_do_without(self, nodes: set[int]) -> bool:

@@ -31,7 +31,8 @@ class _Line(NamedTuple):
 
 
 class ChatJudge(Judge):
-    """Each client posts one text. Until the ✓, it repeats the request four times a second, at each node in turn."""
+    """Judges the replicated chat. Each client posts one message, and retries four times a second, cycling through the
+    nodes, until the message is confirmed (✓)."""
 
     report_forms = ({"confirmed": str}, {"chat": list})
     takes_texts = True
@@ -50,7 +51,7 @@ class ChatJudge(Judge):
 
     @staticmethod
     def draw_requests(random: Random, schedule: Schedule) -> list[Request]:
-        """Post a text as each burst of faults begins, and some at other times."""
+        """Generate a chat message at the start of each burst of faults, plus a few at other times."""
         times = sorted({fault.time for fault in schedule.faults if fault.time >= FIRST_REQUEST_SECONDS})
         for _text in range(3):
             times.append(round(FIRST_REQUEST_SECONDS + random.uniform(0.0, schedule.faults_end + 1.0), 2))

@@ -22,7 +22,8 @@ from coreto.texts import _
 NOTICE_SECONDS = 3.0
 """Nodes have this many seconds to notice a restart, a crash or a partition."""
 WINS_MAX = 2
-"""A node that wins more epochs without any fault gets a warning. At the start, a rival may force a second election."""
+"""Warn if a node wins more than this many epochs in a fault-free run. Two are allowed because a rival may force a
+second election at startup."""
 
 
 class _Belief(NamedTuple):
@@ -35,7 +36,7 @@ class _Belief(NamedTuple):
 
 
 class _ElectionJudge(Judge):
-    """The goal of every election: all nodes that are up name the same coordinator, and it is up too."""
+    """Checks the goal shared by all elections: every running node names the same coordinator, which is also running."""
 
     def __init__(self, schedule: Schedule) -> None:
         super().__init__(schedule)
@@ -82,7 +83,7 @@ class _ElectionJudge(Judge):
         return None
 
     def lapse_since(self, time: float) -> Failure | None:
-        """Return a failure if a node has changed its coordinator after `time`, even if all agree by now."""
+        """Return a failure if any node switched coordinators after `time`, even if the nodes now agree."""
         if self._last_change is None or self._last_change[1].step.time <= time:
             return None
         previous, belief = self._last_change
@@ -95,7 +96,8 @@ class _ElectionJudge(Judge):
         return too_late("coordinator-changes", problem, previous.step, belief.step)
 
     def _check_new_belief(self, belief: _Belief) -> None:
-        """Fail the run if the exercise forbids this report, which differs from the node's previous one."""
+        """Validate a report that differs from the node's previous one. Fail the run if it breaks the exercise's
+        rules."""
         raise NotImplementedError
 
 
@@ -107,7 +109,7 @@ class BullyJudge(_ElectionJudge):
     @staticmethod
     def draw_permanent_victims(random: Random, nodes: range) -> list[int]:
         """Return the nodes that crash permanently, in order: usually the highest ones. At least one node survives."""
-        # Two times in three from the highest node down, and otherwise in a random order.
+        # With probability 2/3, crash the highest nodes first; otherwise use a random order.
         candidates = random.choice((nodes[::-1], nodes[::-1], random.sample(nodes, len(nodes))))
         return list(candidates[: random.randint(1, len(nodes) - 1)])
 

@@ -24,15 +24,16 @@ REPORTS_MAX = 5000
 """Maximum reports in one run. A check reads all earlier ones, so a node that never stops reporting would use up the
 task's time limit."""
 REPORTS_PER_NODE_MAX = 1000
-"""Raises that limit for more than five nodes."""
+"""The per-node allowance, which raises `REPORTS_MAX` in clusters of more than five nodes."""
 REPORTS_PER_NODE_AND_REQUEST = 4
-"""Raises it for a long workload, in which every node may report each request, and again after a restart."""
+"""Raises `REPORTS_MAX` for long workloads, in which every node may report each request, and do so again after a
+restart."""
 NAMED_MESSAGES_MAX = 3
-"""A failure shows only this many of the messages that it names, which may be all of a run's."""
+"""Maximum messages shown as evidence for a failure. A check may cite every message in the run."""
 
 
 class FileJudge(Judge):
-    """`loader` creates a subclass for each exercise file."""
+    """Judges a teacher's task. `loader` creates a subclass for each exercise file."""
 
     file: ClassVar[ExerciseFile]
     module: ClassVar[ModuleType]
@@ -87,8 +88,8 @@ class FileJudge(Judge):
 
     @classmethod
     def can_omit_requests(cls, schedule: Schedule) -> bool:
-        """If the goal is unmet before any request arrives, it depends on the requests: without them, every solution
-        fails."""
+        """Whether the goal holds before any request arrives. If it doesn't, the requests must be kept, because every
+        solution would fail without them."""
         judge = cls(schedule)
         judge.up_since = dict.fromkeys(schedule.nodes, 0.0)
         try:
@@ -97,7 +98,7 @@ class FileJudge(Judge):
             return False
 
     def periodic_requests(self, now: float) -> list[Request]:
-        """A client whose node was down tries again."""
+        """Return the requests to retry because their node was down."""
         return [request for request in self._waiting_requests.values() if request.time < now]
 
     def on_tick(self) -> None:
@@ -109,7 +110,7 @@ class FileJudge(Judge):
 
     @classmethod
     def _workload(cls, schedule: Schedule) -> Workload:
-        """Runs share the result, so its clients must not be started."""
+        """Return the cached workload for a schedule. It is shared between runs, so don't start its clients."""
         return cls._cached_workload(schedule.random_seed, schedule.nodes, is_verified=not schedule.variant)
 
     @classmethod

@@ -65,7 +65,8 @@ class Judge:
         """Each node's `self.setup`, if the exercise has set-up data."""
         self.workload_size = 0
         self.last_request_time = 0.0
-        """How many requests a teacher's task has made so far, and when. The limits on a solution allow for them."""
+        """The number of requests that a teacher's task has made so far, and the time of the latest. The solution's
+        limits are adjusted accordingly."""
 
     def attach(self, environment: Environment) -> None:
         """Called once, before the first step."""
@@ -83,7 +84,8 @@ class Judge:
 
     @classmethod
     def on_unrepeatable_request(cls) -> None:
-        """Called if two runs of one schedule first differ in a request. Raise if the exercise is to blame."""
+        """Called when two runs of the same schedule diverge at a request. Raise an error if the exercise caused the
+        difference."""
 
     @classmethod
     def pick_permanent_victims(cls, random: Random, schedule: Schedule) -> list[int]:
@@ -119,7 +121,8 @@ class Judge:
         return len(nodes) <= limit and nodes.isdisjoint(cluster.never_crash)
 
     def new_request(self, other_node: int) -> dict[str, Any]:
-        """Return a request with a new text. `other_node` is any node but the one that gets the request."""
+        """Return a request that carries a new chat message. `other_node` can be any node except the request's
+        recipient."""
         return {"text": f"m{len(self.requests) + 1}"}
 
     def periodic_requests(self, now: float) -> list[Request]:
@@ -144,13 +147,15 @@ class Judge:
         return []
 
     def unmet_goal(self) -> Failure | None:
-        """Check liveness: return what is still missing. `GoalWatch` decides whether it is too late."""
+        """Check liveness: return a failure if the goal is currently unmet. `GoalWatch` decides whether the deadline has
+        passed."""
         raise NotImplementedError
 
     def lapse_since(self, time: float) -> Failure | None:
-        """Return how the goal was lost after this time, however briefly, or None. `unmet_goal` sees only the present.
+        """Return a failure if the goal stopped holding at any point after `time`, however briefly; otherwise None. By
+        contrast, `unmet_goal` checks only the current state.
 
-        The last step of the failure's evidence must be the one that lost the goal.
+        The failure's evidence must end with the step that broke the goal.
         """
         return None
 

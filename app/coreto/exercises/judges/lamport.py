@@ -25,7 +25,8 @@ class _Event(NamedTuple):
 
 
 class LamportJudge(Judge):
-    """A request asks a node to send a text to another node. Both report their clocks."""
+    """Judges Lamport clocks. Each request asks one node to send a message to another, and both nodes report their
+    timestamps."""
 
     report_forms = ({"sent": str, "clock": int}, {"received": str, "clock": int})
     takes_texts = True

@@ -31,7 +31,7 @@ NODES = (1, 2, 3)
 REQUEST_SECONDS = 0.1
 """The time of the first requests."""
 ROUNDS_MAX = 3
-"""How many rounds a plan has strikes for. A round is one attempt of the nodes' algorithm, such as an election."""
+"""The number of rounds that a plan covers. A round is one attempt by the nodes' algorithm, such as an election."""
 PAUSE_SECONDS_MAX = 2.0
 TEARS_MAX = 5
 
@@ -42,8 +42,8 @@ _OMIT_PARTNER, _OMIT_BYSTANDER = Move(Harm.OMIT, Victims.PARTNER), Move(Harm.OMI
 _OMIT_OTHERS = Move(Harm.OMIT, Victims.OTHERS)
 _ABANDON = Move(Harm.ABANDON, Victims.ACTOR, strike_count=0)
 _TEAR = Move(Harm.TEAR, Victims.ACTOR, strike_count=0)
-# For `draw_rivalry`: the possible moves at a burst that begins a round, and at one that answers a message. The values
-# are their weights.
+# The weighted moves for `draw_rivalry`: one table for broadcasts that begin a round, and one for broadcasts sent in
+# response to a message.
 _ON_INITIATIVE = {(): 1, (_OMIT_BYSTANDER,): 3}
 _ON_REACTION: dict[tuple[Move, ...], int] = {
     (): 1,
@@ -57,10 +57,11 @@ _ON_REACTION: dict[tuple[Move, ...], int] = {
 
 
 def draw_rivalry(random: Random, seed: int) -> Schedule:
-    """Give the nodes different texts, and let each burst reach a bare majority or nobody.
+    """Give each node a different chat message, and deliver each broadcast to either a bare majority or nobody.
 
-    The first node that confirms or shows a text is muted permanently. The others then get what was held back, and must
-    put the same text first. This finds, for example, a Paxos whose proposer ignores a value that was accepted earlier.
+    The first node to confirm or show a chat message is muted permanently. The others then receive the delayed traffic,
+    and must put the same chat message first. This catches, for example, a Paxos proposer that ignores a previously
+    accepted value.
     """
     receivers = random.sample(NODES, random.choice((1, 3, 3, 3, 3, 3, 3, 3)))
     requests = [Request(REQUEST_SECONDS, node, {"text": f"m{number}"}) for number, node in enumerate(receivers, 1)]
@@ -76,11 +77,11 @@ def draw_rivalry(random: Random, seed: int) -> Schedule:
 
 
 def draw_overtaking(random: Random, seed: int) -> Schedule:
-    """Let an old round's messages arrive after a newer round was won.
+    """Delay messages from an old election until a newer one has been won.
 
-    1. An early burst, or the answers to it, are held back.
-    2. A node wins. Its messages about that are lost, and it crashes permanently.
-    3. The node whose vote made it win restarts, and then the held messages arrive.
+    1. An early broadcast, or the replies to it, are held back.
+    2. A node wins, but its announcement is lost and it crashes permanently.
+    3. The node that cast the deciding vote restarts, and then the held messages arrive.
 
     If that voter has not stored its vote, it now votes again, and one epoch gets two coordinators.
     """
@@ -97,10 +98,10 @@ def draw_overtaking(random: Random, seed: int) -> Schedule:
 
 
 def draw_succession(random: Random, seed: int) -> Schedule:
-    """Isolate each of the first winners, one after the other.
+    """Isolate the first few election winners, one after another.
 
-    They are reconnected just in time to receive one more node's burst. That node then crashes permanently. This finds,
-    for example, a coordinator that steps down for a newer epoch, but sets no timer for the next election.
+    They are reconnected just in time to receive a broadcast from another node, which then crashes permanently. This
+    catches, for example, a coordinator that steps down for a newer epoch but sets no timer for the next election.
     """
     winner_count = random.randint(1, len(NODES) - 1)
     # The counts go down, so that all isolations end with the same strike: the last one.
@@ -110,10 +111,11 @@ def draw_succession(random: Random, seed: int) -> Schedule:
 
 
 def draw_backlog(random: Random, seed: int) -> Schedule:
-    """Leave one survivor with the longer log, and the other with the newer one.
+    """Leave two surviving nodes, one with the longer log and the other with the more recent one.
 
-    The first winner is isolated, and gets several texts that it cannot replicate. Its successor reaches only one other
-    node, and crashes permanently. If the survivors compare their logs wrongly, a ✓ is lost, or neither can be elected.
+    The first coordinator is isolated, and receives several chat messages that it cannot replicate. Its successor
+    reaches only one other node, and then crashes permanently. If the survivors compare their logs incorrectly, a
+    confirmed message is lost or neither can be elected.
     """
     texts = (Move(Harm.REQUEST),) * random.randint(2, 4)
     strikes = (
@@ -125,19 +127,19 @@ def draw_backlog(random: Random, seed: int) -> Schedule:
 
 
 def draw_torn_vote(random: Random, seed: int) -> Schedule:
-    """Tempt a node to vote twice in one epoch, if it stores the epoch and its vote in two calls.
+    """Try to make a node vote twice in one epoch, which is possible if it stores the epoch and its vote separately.
 
-    One node wins, but its messages about that are lost. A rival's burst is held back until a voter has crashed between
-    two stores.
+    One node wins, but its announcement is lost. A rival's vote requests are held back until a voter has crashed between
+    two `store` calls.
     """
     strikes = [
         Strike(Cue.NEWS, (_OMIT_OTHERS, Move(Harm.CRASH, Victims.ACTOR, strike_count=0))),
         Strike(Cue.PROMPTED_STORES, (_TEAR,), rotation=random.choice((0, random.randrange(ROTATIONS)))),
     ]
     hold: tuple[Move, ...]
-    if random.random() < 0.5:  # the rival runs after the winner, without having heard from it
+    if random.random() < 0.5:  # the rival starts its election later, without having heard from the winner
         cue, rival_number, hold = Cue.INITIATIVE, 2, (Move(Harm.HOLD_SENT),)
-    else:  # the rival runs first, in an algorithm that asks the others before it runs (a pre-vote)
+    else:  # the rival starts first, for algorithms that poll the other nodes before an election (a pre-vote)
         cue, rival_number, hold = (
             Cue.REACTION,
             1,
@@ -150,7 +152,8 @@ def draw_torn_vote(random: Random, seed: int) -> Schedule:
 
 
 def draw_torn_stores(random: Random, seed: int) -> Schedule:
-    """Crash several nodes of a chat between two stores, while texts arrive and a winner is replaced."""
+    """Crash several chat nodes between two `store` calls, while clients post messages and the coordinator is
+    replaced."""
     replace_winner = random.choice(
         (Move(Harm.ISOLATE), Move(Harm.CRASH), Move(Harm.CRASH, Victims.ALL, strike_count=0))
     )
@@ -162,14 +165,15 @@ def draw_torn_stores(random: Random, seed: int) -> Schedule:
 
 
 def draw_tears(random: Random, seed: int) -> Schedule:
-    """Crash nodes between two stores, in an exercise without texts. If none stores twice, these are plain restarts."""
+    """Crash nodes between two `store` calls, for exercises without chat messages. If no handler calls `store` twice,
+    the crashes are ordinary restarts."""
     pauses = random.choices((0.0, 0.3), k=TEARS_MAX)
     strikes = tuple(Strike(Cue.STORES, (_TEAR,), pause, random.randrange(ROTATIONS)) for pause in pauses)
     return Schedule(seed, len(NODES), strikes=strikes, is_brief=True)
 
 
 def draw_torn_requests(random: Random, seed: int) -> Schedule:
-    """Give all nodes texts to send, and crash some of them between two stores."""
+    """Ask every node to send messages, and crash some nodes between two `store` calls."""
     strikes = [
         Strike(Cue.GOAL, (Move(Harm.REQUEST, Victims.ALL),), rotation=random.randrange(ROTATIONS))
         for _round in range(ROUNDS_MAX)
@@ -178,6 +182,7 @@ def draw_torn_requests(random: Random, seed: int) -> Schedule:
 
 
 def _draw_tearing_reflexes(random: Random, moves: tuple[Move, ...]) -> list[Strike]:
-    """Apply these moves to a random half of the first handlers that store more than once."""
+    """Return strikes that apply `moves` to handlers that call `store` more than once. Half of the first `2 * TEARS_MAX`
+    such handlers are picked at random."""
     numbers = sorted(random.sample(range(1, 2 * TEARS_MAX + 1), TEARS_MAX))
     return [Strike(Cue.STORES, moves, rotation=random.randrange(ROTATIONS), occurrence=number) for number in numbers]

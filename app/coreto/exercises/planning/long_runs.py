@@ -18,12 +18,13 @@ _TEXTS = Strike(Cue.GOAL, (Move(Harm.REQUEST, Victims.ALL),))
 
 
 def draw_conversation(_random: Random, seed: int) -> Schedule:
-    """Post the texts without any fault."""
+    """Plan a long conversation with no faults."""
     return Schedule(seed, len(NODES), strikes=(_TEXTS,) * ROUNDS, is_brief=True, is_long=True)
 
 
 def draw_absence(random: Random, seed: int) -> Schedule:
-    """Keep one node down during most of the texts, perhaps from the start. Then restart one node, or all."""
+    """Keep one node down while most of the chat messages are posted, possibly from the start of the run. Then restart
+    one node or all of them."""
     rounds_before = random.choice((0, 1, 2))
     missed_rounds = ROUNDS - rounds_before - 1
     # The node stays down for `missed_rounds` strikes, and restarts with the one after them.

@@ -9,8 +9,8 @@ from random import Random
 from coreto.exercises.planning.schedule import PARTITION_SECONDS_MAX, Crash, LinkEffect, LinkFault, Partition, Schedule
 
 LONG_PARTITION_SECONDS = 30.0
-"""A long partition outlasts the last timed request by this much. That exceeds the liveness deadline, so a solution
-that waits for it to heal is too slow in the other runs."""
+"""A long partition continues for this many seconds after the last timed request. This exceeds the liveness deadline, so
+a solution that simply waits it out is too slow to pass the other runs."""
 
 
 def with_long_partition(random: Random, schedule: Schedule) -> Schedule:
@@ -36,7 +36,8 @@ def with_long_loss(random: Random, schedule: Schedule) -> Schedule:
 
 
 def with_doomed_minority(random: Random, schedule: Schedule) -> Schedule:
-    """Cut some nodes off, and crash them permanently before the partition heals. Whatever only they know is lost."""
+    """Partition off some nodes, and crash them permanently before the partition heals. Any data held only by those
+    nodes is lost."""
     cluster, count = schedule.cluster, schedule.node_count
     side = random.sample(cluster.crashable(count), cluster.permanent_crash_limit(count))
     if not side:
@@ -55,6 +56,6 @@ def _pick_long_period(random: Random, schedule: Schedule) -> tuple[float, float]
 
 
 def _pick_start(random: Random, schedule: Schedule) -> float:
-    """Start just before a request, or early in the run."""
+    """Pick the outage's start time: either just before a request, or early in the run."""
     before_request = max(random.choice(schedule.start_times or [0.0]) - 0.01, 0.0)
     return round(random.choice((before_request, random.uniform(0.0, 4.0))), 2)

@@ -42,7 +42,7 @@ QUICK_DOWNTIME = 0.02
 INSTANT = 0.001
 """The duration of a fault that is meant for one handler's messages."""
 SMALL_CLUSTER_MAX = 7
-"""Larger clusters get fewer runs per seed, and a diagram without lanes."""
+"""Clusters larger than this get fewer runs per seed, and their diagrams have no per-node lifelines."""
 NODE_COUNTS = (3, 3, 3, 4, 5)
 """Mostly three nodes, because their runs are the easiest to read."""
 AIMED_NODE_COUNTS = (3, 3, 3, 4, 5, 5)
@@ -95,7 +95,7 @@ class Partition:
 
 
 class Trigger(Enum):
-    """What a crash waits for after its `time`.
+    """The event that triggers a crash once its scheduled `time` has passed.
 
     Many bugs need a crash right after a node has sent or reported something that it has not stored.
     """
@@ -170,7 +170,8 @@ DEFAULT_CLUSTER = Cluster()
 
 
 class Shuffle(NamedTuple):
-    """The faults of a short run (`short_runs`). The rates are probabilities per message, or per handler that sends."""
+    """The fault settings for a short run (see `short_runs`). Each rate is a probability, either per message or per
+    handler call that sends messages."""
 
     start: float = 0.0
     """When the faults begin."""
@@ -183,13 +184,14 @@ class Shuffle(NamedTuple):
     other_delay: float = 0.0
     reply_restart: float = 0.0
     other_restart: float = 0.0
-    """A *reply* is a handler that sends only to the node whose message it has just received."""
+    """The probability of a restart after a reply, and after any other handler that sends. A *reply* is a handler that
+    sends only to the node whose message it just received."""
     delay_max: float = DELAY_MAX
     narrowed: tuple[Cue, ...] = ()
     """The kinds of broadcast that reach only a bare majority."""
     last_report: int | None = None
-    """The faults stop at the n-th handler that reports, and its node is muted. The others then carry on without
-    hearing its result, so any damage shows as a contradiction."""
+    """If set to n, faults stop at the n-th handler that reports a result, and that node is muted. The other nodes
+    continue without learning the result, so a bug shows up as conflicting reports."""
 
 
 @dataclass(frozen=True)
@@ -214,7 +216,7 @@ class Schedule:
     cluster: Cluster = DEFAULT_CLUSTER
     clients: tuple[ClientStart, ...] = ()
     variant: int = 0
-    """Numbers the short runs of one seed, from 1."""
+    """The 1-based index of this short run within its seed."""
     shuffle: Shuffle | None = None
     has_fast_links: bool = False
     """Whether all links have the minimum latency, so that delays alone decide the order of messages."""
@@ -234,7 +236,7 @@ class Schedule:
 
     @property
     def start_times(self) -> list[float]:
-        """The fixed times at which a request arrives or a client starts, in order."""
+        """The scheduled times of all requests and client starts, in order."""
         times = [request.time for request in self.requests]
         return sorted(times + [client.time for client in self.clients if client.time is not None])
 
@@ -255,7 +257,7 @@ class Schedule:
 
     @cached_property
     def end(self) -> float:
-        """When the last of `faults` and `requests` is over. Strikes can come later."""
+        """The time by which all `faults` have ended and all `requests` have arrived. Strikes may fire later."""
         return max([self.faults_end, *(request.time for request in self.requests)])
 
     def latency(self, sender: int, receiver: int) -> float:
@@ -316,7 +318,7 @@ def restarts(random: Random, nodes: range, time: float) -> list[Fault]:
 
 
 def power_cuts(random: Random, nodes: range, time: float) -> list[Fault]:
-    """Crash every node as soon as it reports something. Only what was stored by then survives."""
+    """Crash each node as soon as it reports a result, so that only the data it has already stored survives."""
     return [Crash(time, node, _draw_downtime(random), Trigger.AFTER_REPORT) for node in nodes]
 
 
@@ -343,8 +345,8 @@ def partitions(random: Random, nodes: range, time: float) -> list[Fault]:
 
 
 def permanent_crashes(random: Random, victims: Sequence[int]) -> tuple[Fault, ...]:
-    """Crash the victims permanently, in quick succession, so that a crash can hit the recovery from the previous
-    one."""
+    """Crash the victims permanently and in quick succession, so that one may crash while the cluster is still
+    recovering from the previous crash."""
     crashes = []
     time = random.choice((0.0, _seconds(random, 1.0, 3.0)))
     for node in victims:

@@ -1,4 +1,4 @@
-"""Plans *short* runs, which search the message orders of a small cluster.
+"""Plans *short* runs, which explore different message orderings in a small cluster.
 
 Some bugs need several specific messages to be lost or late while the others arrive. A fault that covers a link for
 seconds almost never does that, so a short run decides separately for each message (`engine.shuffler`).
@@ -20,7 +20,7 @@ from coreto.exercises.planning.schedule import DELAY_MAX, LINK_FAULT_SECONDS_MAX
 from coreto.exercises.planning.strikes import Cue, Harm
 
 BUDGET_SHARE = 0.35
-"""A seed's short runs may use this many steps for each step of its other runs."""
+"""The step budget for a seed's short runs, as a fraction of the steps in its other runs."""
 START_UP_STEPS = 20
 """Setting up a run costs about as much as this many steps."""
 
@@ -46,7 +46,8 @@ def with_shuffle(random: Random, schedule: Schedule, harms: Collection[Harm]) ->
 
 
 def _mixed(random: Random) -> Shuffle:
-    """Pick new rates for each run, often 0: frequent restarts would hide a bug that needs two complete rounds."""
+    """Pick random fault rates for one run. Rates are often 0, because frequent restarts would hide bugs that need two
+    complete rounds."""
     delay, restart = random.choice((0.2, 0.5)), random.choice((0.0, 0.05, 0.2))
     return Shuffle(
         loss=random.choice((0.0, 0.2, 0.4)),
@@ -62,7 +63,8 @@ def _mixed(random: Random) -> Shuffle:
 
 
 def _shifting_majorities(random: Random) -> Shuffle:
-    """Let each phase of a round reach a different majority, while late replies let rounds overtake each other."""
+    """Deliver each phase of a round to a different majority, and delay replies so that rounds can finish out of
+    order."""
     return Shuffle(
         narrowed=(Cue.INITIATIVE, Cue.REACTION),
         reply_delay=0.6,
@@ -72,7 +74,8 @@ def _shifting_majorities(random: Random) -> Shuffle:
 
 
 def _forgetful_voters(random: Random) -> Shuffle:
-    """Restart each node right after it replies. Bare majorities overlap in one node, so what it forgets matters."""
+    """Restart each node right after it replies. Two bare majorities may share only one node, so any state that node
+    loses can break the algorithm."""
     return Shuffle(
         narrowed=(Cue.INITIATIVE,),
         reply_restart=1.0,

@@ -1,8 +1,8 @@
-"""Plans the runs of a task whose faults are timed by the solution's start-up, such as its first election.
+"""Plans runs for a teacher's task, with faults timed to match the solution's startup, such as its first election.
 
-Most other faults come in the first 5 s. They tend to miss an election that is over before the first client starts, and
-to end before a slow solution has answered anything. These runs come last in a seed, so they don't change what the
-others generate. They check only safety, because a slow solution may also be slow to recover.
+Most other faults occur in the first 5 s. They tend to miss an election that finishes before the first client starts,
+and to end before a slow solution has replied to anything. Startup runs come last for each seed, so they don't affect
+how the other runs are generated. They check only safety, because a slow solution may also be slow to recover.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ from random import Random
 from coreto.exercises.planning.schedule import LINK_FAULT_SECONDS_MAX, Crash, LinkFault, Schedule, forgetful_bridges
 
 SLOW_SECONDS_MIN, SLOW_SECONDS_MAX = 1.5, 10.0
-"""A solution starts slowly if its first report takes this long. A later one is probably a final read."""
+"""A solution counts as slow to start if the time to its first report is in this range. A report after that is probably
+the reply to a final read."""
 RECOVERY_SECONDS = 5.0
 BRIDGE_PERIOD = 3
-"""One seed in this many has a run `with_early_bridge`."""
+"""A `with_early_bridge` run is added once in this many seeds."""
 
 
 def with_later_faults(schedule: Schedule, seconds: float) -> Schedule:
@@ -25,7 +26,8 @@ def with_later_faults(schedule: Schedule, seconds: float) -> Schedule:
 
 
 def with_early_bridge(schedule: Schedule, start: float) -> Schedule | None:
-    """Make two groups compete for the first vote of the only node between them, and restart that node in between."""
+    """Split the cluster into two groups that compete for the vote of the only node connected to both. That node
+    restarts after its first vote."""
     faults = forgetful_bridges(Random(f"{schedule.seed}/bridge"), schedule.nodes, start)
     cuts = [replace(fault, duration=LINK_FAULT_SECONDS_MAX) for fault in faults if isinstance(fault, LinkFault)]
     (crash,) = (fault for fault in faults if isinstance(fault, Crash))

@@ -57,7 +57,7 @@ class Cue(Enum):
 
 
 class Harm(Enum):
-    """What a move does to its victims."""
+    """The kind of fault or request that a move applies to its target nodes."""
 
     PARTITION = auto()
     """Separate the victims from the other nodes. The victims still reach each other."""
@@ -72,13 +72,14 @@ class Harm(Enum):
     HOLD_SENT = auto()
     """Hold back the messages that the actor sends now, until the move ends (see `Move.strike_count`)."""
     HOLD_ANSWERS = auto()
-    """Let those messages arrive, but hold back the answers to them."""
+    """Deliver the messages that the actor sends now, but hold back the replies."""
     COPY_ANSWERS = auto()
-    """Deliver the answers to those messages twice, one copy right after the other."""
+    """Deliver each reply to the actor's current messages twice in a row."""
     SCATTER = auto()
     """Drop, delay or deliver the messages that the actor sends now, choosing separately for each receiver."""
     REPLAY = auto()
-    """Redeliver an old message to a victim. If the strike crashes it briefly, the copy follows the restart."""
+    """Redeliver an old message to a victim. If the same strike briefly crashes that node, the message arrives after the
+    restart."""
     CRASH = auto()
     """Crash the victims after the handler, and restart them when the move ends."""
     INTERRUPT = auto()
@@ -108,7 +109,7 @@ class Victims(Enum):
 
 
 class Move(NamedTuple):
-    """One fault or request of a strike."""
+    """A single fault or client request, injected as part of a strike."""
 
     harm: Harm
     victims: Victims = Victims.ACTOR
@@ -118,7 +119,8 @@ class Move(NamedTuple):
 
 
 class Strike(NamedTuple):
-    """Moves that fire together, on the first cue after the previous strike."""
+    """A group of faults and requests that are injected together, the first time `cue` occurs after the previous
+    strike."""
 
     cue: Cue
     moves: tuple[Move, ...] = ()
@@ -143,7 +145,8 @@ REFLEX_COUNT = 24
 
 
 class _Chances(NamedTuple):
-    """The probability that a *tactic*, the moves of one strike, has a move from `_CUTS`, `_HOLDS` or `_CRASHES`."""
+    """The probabilities of including a move from `_CUTS`, `_HOLDS` and `_CRASHES` in one strike's set of moves (its
+    *tactic*)."""
 
     cut: float
     hold: float
@@ -174,7 +177,7 @@ StrikeSource = Callable[[Random, Collection[Harm]], tuple[Strike, ...]]
 
 
 def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
-    """Pick a few cues and tactics, and build all strikes from those.
+    """Generate a run's strikes from a small random pool of cues and fault combinations.
 
     Some bugs need the same fault three times in a row, which independent choices would rarely produce.
     """
@@ -195,9 +198,9 @@ def draw_strikes(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
 
 
 def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ...]:
-    """Let each burst reach only some nodes in time. Rounds then stay unfinished, and overlap with later ones.
+    """Deliver each broadcast on time to only some nodes, so that rounds stay unfinished and overlap with later ones.
 
-    Only a level with bad links and restarts may use this.
+    Use this only in levels that allow both link faults and restarts.
     """
     # On each `NEWS` cue, the actor's messages are scattered and it crashes briefly. The loop below adds reflexes.
     request = (Move(Harm.REQUEST), Move(Harm.REQUEST, Victims.PARTNER)) if Harm.REQUEST in harms else ()
@@ -211,7 +214,8 @@ def draw_scattering(random: Random, harms: Collection[Harm]) -> tuple[Strike, ..
 
 
 def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> list[Strike]:
-    """Restart each node that has just answered or learnt something, and replay an old message to it."""
+    """Generate strikes that restart a node right after it replies or learns a result, and then redeliver an old message
+    to it."""
     moves = tuple(Move(harm, Victims.ACTOR, strike_count=0) for harm in (Harm.INTERRUPT, Harm.REPLAY) if harm in harms)
     numbers = range(1, REFLEX_COUNT + 1)
     return [
@@ -222,9 +226,11 @@ def _draw_reflexes(random: Random, harms: Collection[Harm], cues: list[Cue]) -> 
 
 
 def _draw_tactic(random: Random, harms: Collection[Harm], chances: _Chances) -> tuple[Move, ...]:
-    """Pick the moves of one strike: at most one cut, one hold, one request and one crash, from the allowed `harms`.
+    """Pick the moves for one strike from the allowed `harms`: at most one disconnection, one delay, one request and one
+    crash.
 
-    The last argument of a `Move` is its `strike_count`. If no cut is allowed but a crash is, the crash is certain.
+    The last argument of a `Move` is its `strike_count`. If crashes are allowed but disconnections aren't, a crash is
+    always included.
     """
     cuts, holds, crashes = (
         {harm: weight for harm, weight in weights.items() if harm in harms} for weights in (_CUTS, _HOLDS, _CRASHES)

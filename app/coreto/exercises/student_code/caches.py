@@ -27,10 +27,10 @@ def private_functools(monitor: Monitor) -> ModuleType:
 
 
 def _cached_for_each_node(monitor: Monitor, add_cache: Function, function: Function) -> Function:
-    """Wrap `function`, so that each node calls its own cached copy.
+    """Wrap `function` so that each node has its own cache.
 
-    `monitor.caches` belongs to the node that is running: each node has its own, which a crash empties. The wrapper
-    `call` is the key of the copy.
+    The cached function is stored in `monitor.caches`, keyed by the wrapper. That dict belongs to the currently running
+    node, and is cleared when the node crashes.
     """
 
     def own_copy() -> Any:  # noqa: ANN401 -- a function with the methods of a cache

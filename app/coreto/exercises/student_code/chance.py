@@ -16,7 +16,7 @@ _SHARED_GENERATOR = random.seed.__self__  # type: ignore[attr-defined]
 
 
 class LazyRandom(random.Random):
-    """Produces the same numbers after `seed_later` as after `seed`."""
+    """A random generator that can defer seeding until first use. `seed_later` gives the same sequence as `seed`."""
 
     _waiting_seed: int | None = None
     used_seed_count = 0

@@ -24,10 +24,11 @@ def has_debugger() -> bool:
 
 
 def tagged_with_file(code: CodeType) -> CodeType:
-    """Add the file name to each function's constants, because code objects that differ only in it compare equal.
+    """Add the file name to each function's constants, so that identical code from different files no longer compares
+    equal.
 
-    pydevd caches by code object which functions have no breakpoint. After the search's hidden copy of the solution, it
-    would skip the visible one too.
+    pydevd caches which code objects have no breakpoints. Without this tag, after seeing the hidden copy of the solution
+    used by the search, it would also skip breakpoints in the visible copy.
     """
     constants = [tagged_with_file(value) if isinstance(value, CodeType) else value for value in code.co_consts]
     return code.replace(co_consts=(*constants, (code.co_filename,)))
@@ -97,7 +98,7 @@ def _debugger(monitor: Monitor, terminal: TextIO) -> Any:  # noqa: ANN401 -- the
     import pdb  # imported late, because it is slow to load and most runs need no debugger
 
     class Debugger(pdb.Pdb):
-        """Stops only in the solution's files."""
+        """A debugger that stops only in the solution's files."""
 
         def stop_here(self, frame: FrameType) -> bool:
             return frame.f_code.co_filename in monitor.sources and super().stop_here(frame)

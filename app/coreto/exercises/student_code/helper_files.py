@@ -38,7 +38,8 @@ def read_from_disk(path: Path) -> Helper | None:
 
 
 def find_helpers(path: Path, source: str, library: Helpers = NO_HELPERS, read: Reader = read_from_disk) -> Helpers:
-    """Return the library, and whatever the file imports directly or indirectly. The library wins over a local copy."""
+    """Return the task's library modules, plus the modules that the file imports directly or indirectly. A library
+    module takes precedence over a local copy."""
     library_packages = {name.partition(".")[0] for name in library}
     helpers: dict[str, Helper] = {}
     pending = deque(_module_names(source, package=""))
@@ -58,7 +59,7 @@ def find_helpers(path: Path, source: str, library: Helpers = NO_HELPERS, read: R
 
 
 def library_warnings(path: Path, library: Helpers, read: Reader = read_from_disk) -> list[str]:
-    """Warn about each copy of a library file, beside a solution, whose code differs from the task's."""
+    """Warn if the solution's folder contains a modified copy of one of the task's library files."""
     copies = [(_read_module(path.parent, name, read), original) for name, original in library.items()]
     return [
         _("Warning: the changes in {file} are ignored. The task's own version of that file is used.", file=copy.path)
@@ -89,7 +90,7 @@ def import_statements(tree: ast.AST) -> Iterator[ast.Import | ast.ImportFrom]:
 def _module_names(source: str, package: str) -> Iterator[str]:
     """Yield every name that may be a module: `a`, `a.b` and `a.b.c` for `from a.b import c`."""
     tree = parse_or_none(source)
-    if tree is None:  # a class run must still tell this file's helpers from hand-ins
+    if tree is None:  # despite a syntax error, grading a class must distinguish this file's helpers from submissions
         yield from sorted(imported_names(source))
         return
     for statement in import_statements(tree):

@@ -60,7 +60,7 @@ STANDARD_MODULES = (
     "warnings",
     "zlib",
 )
-"""What a solution may use. The packaged program contains them all (build/coreto.spec)."""
+"""The standard modules that a solution may use. All are bundled with the packaged program (build/coreto.spec)."""
 _USE_CLOCK = N_("Time is simulated: read it with self.now(), and wait with self.set_timer().")
 _USE_SEND = N_("The network is simulated: use self.send().")
 REPLACEMENTS = {
@@ -77,12 +77,12 @@ REPLACEMENTS = {
 
 
 class UnavailableModuleError(ModuleNotFoundError):
-    """Raised for a module outside the standard library. The solution may catch it, as it would on a computer without
-    it."""
+    """Raised on importing a module outside the standard library. The solution can catch this error, just as if the
+    module weren't installed."""
 
 
 def is_reserved(module: str) -> bool:
-    """Whether a file of this name can't be imported as a helper."""
+    """Whether this module name is reserved, so that a student's helper file can't use it."""
     return module in STANDARD_MODULES or module in REPLACEMENTS or module == "coreto"
 
 
@@ -96,7 +96,7 @@ def missing_module(name: str) -> UnavailableModuleError:
 def import_function(
     monitor: Monitor, generator: LazyRandom, uuid_generator: LazyRandom | None = None
 ) -> Callable[..., object]:
-    """Return the `__import__` for everything but the solution's helpers."""
+    """Return the `__import__` function that handles all modules except the solution's helpers."""
     private_modules = {
         "dataclasses": cache(private_dataclasses),
         "functools": cache(lambda: private_functools(monitor)),

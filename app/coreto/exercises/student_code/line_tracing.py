@@ -20,7 +20,7 @@ EVENTS_MAX = 20_000
 
 @contextmanager
 def tracing_lines(step: Step, sources: SourceMap) -> Iterator[None]:
-    """Set `step.lines` to the lines of these files that run in the block, and `step.callers`."""
+    """Record which lines of `sources` run inside the `with` block, in `step.lines` and `step.callers`."""
     lines: dict[int, None] = {}
     callers: dict[int, set[int]] = {}
     event_count = 0

@@ -27,7 +27,8 @@ def absolute_name(name: str, package: str, level: int) -> str:
 
 
 class ModuleLoader:
-    """`execute` runs a helper's code in a new module. `fallback` is the `__import__` for all other modules."""
+    """Imports one program's helper modules. `execute` runs a helper's code in a new module, and `fallback` is the
+    `__import__` function for all other modules."""
 
     def __init__(
         self,

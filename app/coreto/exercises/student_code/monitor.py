@@ -49,7 +49,8 @@ class Monitor:
         self.steps = []
 
     def note_refusal(self, misuse: Misuse) -> None:
-        """Record the first refusal and its line. Call this while the solution's frame is still on the stack."""
+        """Record the solution's first forbidden action and its line. Call this while the solution's frame is still on
+        the stack."""
         if self.refusal is None:
             lines = map(self.sources.line_of_frame, self.frames_in(sys._getframe()))
             self.refusal = Failure(misuse.rule, str(misuse), line=next(lines, None))
@@ -82,10 +83,12 @@ class Monitor:
             raise error
 
     def note_hash_order(self) -> None:
-        """Called for a loop over a set that a worker, with its fixed hash seed, may order differently."""
+        """Called when the solution iterates over a set whose order may differ in a worker process, where the hash seed
+        is fixed."""
 
     def breakpoint_function(self) -> Callable[..., object] | None:
-        """Return the `breakpoint` of a visible run, or None for Coreto's own debugger."""
+        """Return the function to use as `breakpoint` in the run being debugged, or None to use Coreto's own
+        debugger."""
         return None
 
     def resting(self) -> AbstractContextManager[None]:

@@ -31,7 +31,7 @@ from coreto.texts import _
 PACKED_BYTES_MAX = 16_384
 """Maximum size of a message, a report or a stored value."""
 LONG_PACKED_BYTES_MAX = 8 * PACKED_BYTES_MAX
-"""The same in one of the `long_runs`, where a log has several times as many entries."""
+"""The size limit for `long_runs`, whose logs have several times as many entries."""
 PACKED_BYTES_PER_REQUEST = 256
 """Raises the limit in a task with many requests, so that a log of them all still fits."""
 _MESSAGE, _TIMER = StepKind.MESSAGE, StepKind.TIMER  # in Python 3.11, enum members are slow to look up
@@ -143,8 +143,10 @@ class NodeDriver:
         return image.getvalue()
 
     def _call_handler(self, step: Step) -> None:
-        """Start the node if it is down. Otherwise `step.subject` is the message, the timer's label or the request, and
-        the `cause` of a message is the step that sent it."""
+        """Call the handler for this step, or start the node if it is down.
+
+        `step.subject` is the message, timer label or request. For a message, `step.cause` is the step that sent it.
+        """
         if self._node is None:
             self._start()
         elif step.kind is _MESSAGE:
@@ -152,7 +154,7 @@ class NodeDriver:
             self._node.on_message(step.cause.node, unpack(step.subject.packed))
         elif step.kind is _TIMER:
             self._node.on_timer(self._timer_names[step.subject])
-        elif type(step.subject) is Poll:  # flat, and too frequent for a deep copy
+        elif type(step.subject) is Poll:  # polls have no nested values, and are too frequent to deep-copy
             self._node.on_request(step.subject.copy())
         else:
             self._node.on_request(plain_copy(step.subject))
@@ -209,7 +211,7 @@ class NodeDriver:
         self._computer.report(Report(self._calling_line(), unpack(self._pack(result))))
 
     def _calling_line(self) -> int:
-        """Return the line of the student's call, which gets here through `Node` and the action."""
+        """Return the line in the student's code that called the action, skipping the `Node` and driver frames."""
         frame = sys._getframe(3)
         if frame.f_code.co_filename == self.monitor.file_name:
             return frame.f_lineno
@@ -262,6 +264,7 @@ def plain_copy(content: dict[str, Any]) -> dict[str, Any]:
 
 @lru_cache(maxsize=1024)
 def _checked(packed: bytes) -> bytes:
-    """A tuple used as a dict key can be packed, but not unpacked. The cache also lets equal messages share memory."""
+    """Check that the bytes can be unpacked, and return them. For example, a dict with tuple keys can be packed but not
+    unpacked. The cache also lets equal messages share memory."""
     unpack(packed)
     return packed

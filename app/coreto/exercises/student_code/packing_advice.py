@@ -1,4 +1,4 @@
-"""Finds the part of a value that MessagePack can't carry, and says how to convert it."""
+"""Finds the part of a value that MessagePack can't encode, and suggests how to convert it."""
 
 from __future__ import annotations
 

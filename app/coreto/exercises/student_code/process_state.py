@@ -1,4 +1,4 @@
-"""Undoes what loading and running a solution changes in a process that isn't a disposable worker."""
+"""Restores process-wide state after a solution has run in the caller's process rather than in a disposable worker."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from coreto.exercises.node import Node
 
 @contextmanager
 def process_restored(module_names: Collection[str]) -> Iterator[None]:
-    """`module_names` are the entries of `sys.modules` to restore, with their submodules."""
+    """Restore process-wide state when the block exits. `module_names` lists the `sys.modules` entries to restore, along
+    with their submodules."""
 
     def own_modules() -> dict[str, Any]:
         return {name: module for name, module in list(sys.modules.items()) if name.partition(".")[0] in module_names}
@@ -49,7 +50,8 @@ def _restore_node_class(attributes: dict[str, object]) -> None:
 
 @contextmanager
 def _logging_as_in_a_new_process() -> Iterator[None]:
-    """With the caller's handlers, `basicConfig` would do nothing, and pytest would keep the records of every seed."""
+    """Temporarily remove the root logger's handlers. Otherwise the solution's `basicConfig` call would do nothing, and
+    pytest would capture log records from every seed."""
     settings = {logger: (logger.handlers, logger.level, logger.propagate) for logger in _loggers()}
     disabled_level = logging.root.manager.disable
     for logger in settings:

@@ -58,7 +58,8 @@ def _in_repeatable_order(monitor: Monitor, items: object) -> object:
 
 
 def _in_step_with(own_iterator: Iterator[object], items: list[object]) -> Iterator[object]:
-    """Advance the set's own iterator too, so that it raises Python's error if the loop changes the set."""
+    """Yield `items` while advancing the set's own iterator, so that Python still raises its usual error if the loop
+    modifies the set."""
     for _own_item, item in zip(own_iterator, items, strict=False):
         yield item
 

@@ -71,13 +71,14 @@ class Snapshot:
         """For the solution's modules and classes, and `Node`: the live attributes, and a copy of the initial ones."""
         self._seen: dict[int, object] = {}
         self._viewed: list[object] = []
-        """What `_views` held when everything was last found unchanged."""
+        """The contents of `_views` at the last check that found no changes."""
         self.add(module, *helpers)
 
     def add(self, *modules: ModuleType) -> None:
-        """Watch these modules too, given in the order in which they started to load."""
+        """Add modules to the snapshot. Pass them in the order in which they started loading."""
         self._modules |= {module.__name__: module for module in modules}
-        # Importers come last, so that a variable belongs to the module that defines it.
+        # Visit imported modules before their importers, so that each variable is attributed to the module that defines
+        # it.
         for root in reversed(modules):
             waiting: deque[Part] = deque([("", root), ("", Node)])
             while waiting:
@@ -93,7 +94,7 @@ class Snapshot:
         return variable.name if variable else None
 
     def changed_variable(self) -> Variable | None:
-        """Return a variable that has changed since the start, or whose contents have."""
+        """Return a variable that has been reassigned or mutated since the snapshot was taken, if any."""
         viewed = self._read_views()
         if _are_same(viewed, self._viewed):
             return _first_changed(self._other_records)

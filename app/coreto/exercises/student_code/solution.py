@@ -79,7 +79,7 @@ class Solution:
         self._uuid_generator = LazyRandom(1)
         """Separate, so that a call to `random.seed` can't make UUIDs collide."""
         self.seeders: list[Callable[[int], None]] = [self.generator.seed_later]
-        """Each takes the seed of the next handler call."""
+        """The functions to call with the random seed for the next handler call."""
         if self._imports("uuid"):
             self.seeders.append(lambda seed: self._uuid_generator.seed_later(seed + 1))
         if self._imports("statistics"):  # it draws from the real `random`
@@ -157,7 +157,7 @@ class Solution:
         return self._find_line(partial(_line_of_definition, name=name), module)
 
     def main_file_defines(self, attribute: str) -> bool:
-        """Whether the node has this attribute from a class of the main file."""
+        """Whether the node's class gets this attribute from a class defined in the main file."""
         return any(attribute in vars(base) for base in self.node_class.__mro__ if base.__module__ == MODULE_NAME)
 
     def handler_lines(self) -> set[int]:
@@ -216,7 +216,7 @@ class Solution:
             exec(tagged_with_file(compile(tree, file_name, "exec", dont_inherit=True)), vars(module))
 
     def _import(self, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `__import__`
-        """After an import inside a handler, watch the new helpers for shared state too."""
+        """Import a module. Helpers that are first imported inside a handler are added to the shared-state check."""
         if self._is_loading:
             return self._loader.import_module(*arguments, **options)
         helper_count = len(self._loader.loaded_helpers)
@@ -267,7 +267,8 @@ class Solution:
         return leaves[0]
 
     def _check_handlers(self) -> None:
-        """Fail for a misspelt handler, wrong parameters, or an `on_…` method that nothing calls."""
+        """Reject the solution if a handler is misspelt or has the wrong parameters, or if an `on_…` method is never
+        called."""
         # A library may offer methods that this solution has no use for.
         own_names = [
             name for name in dir(self.node_class) if not hasattr(Node, name) and not self._is_from_library(name)

@@ -1,7 +1,7 @@
 """Answers questions about a student's file by reading its source, without running it.
 
-Most functions find the line for an error message: the loop that never ends, or the call that makes a run unrepeatable.
-The last functions help to sort the files that a class has handed in.
+Most functions find the line to cite in an error message, such as an infinite loop or a nondeterministic call. The
+functions at the end help classify students' submissions.
 """
 
 from __future__ import annotations
@@ -67,17 +67,17 @@ def _unseeded_generator_lines(calls: list[ast.Call]) -> Iterator[int]:
 
 
 def _name_of(node: ast.AST) -> str | None:
-    """Return `seed` for both `seed` and `random.seed`."""
+    """Return the last part of a name, such as `seed` for both `seed` and `random.seed`."""
     if isinstance(node, ast.Name):
         return node.id
     return node.attr if isinstance(node, ast.Attribute) else None
 
 
 def line_of_loop(source: str, lines: set[int]) -> int:
-    """Return the start of the innermost loop around all the `lines` at which a hanging handler was sampled.
+    """Return the first line of the innermost loop that contains all `lines`, which were sampled from a hanging handler.
 
-    An endless `while` spends most of its time in the `for` loops inside it, so a `while` is preferred to them. If no
-    loop of the function contains all the lines, return the first of the lines.
+    `while` loops take priority over `for` loops, because an infinite `while` spends most of its time in its inner
+    loops. If no loop in the function contains all the sampled lines, return the first sampled line.
     """
     first, last = min(lines), max(lines)
     with warnings.catch_warnings(action="ignore"):

@@ -30,7 +30,7 @@ _OTHER_LANGUAGES = {
 
 
 def other_language_sentence(paths: Iterable[Path]) -> str | None:
-    """Name the first of these files whose extension belongs to another programming language."""
+    """Return a message about the first of these files whose extension suggests a language other than Python."""
     for path in paths:
         if name := _OTHER_LANGUAGES.get(path.suffix.lower()):
             return _("{file} is written in {name}. A solution must be in Python.", file=path.name, name=name)
@@ -38,7 +38,7 @@ def other_language_sentence(paths: Iterable[Path]) -> str | None:
 
 
 def read_source(path: Path) -> str:
-    """Raise `OSError` or `UnreadableError` if the file cannot be read."""
+    """Return a file's Python source. Raise `OSError` or `UnreadableError` if the file cannot be read."""
     source = _read_code(path)
     # Code pasted from a web page has no-break spaces. In a file that parses, they are in strings and may be intended.
     cleaned = as_typed(source)

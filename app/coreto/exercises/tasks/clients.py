@@ -38,14 +38,14 @@ class _Client:
     request_count: int = 0
     paused_seconds: float = 0.0
     busy_until: float = 0.0
-    """When the client next acts on its own, or else when it last did."""
+    """The time of the client's next scheduled action or, if there is none, of its last one."""
     pending: Request | None = None
     """The request whose answer it is waiting for."""
     pending_step: Step | None = None
 
 
 class Clients:
-    """The clients of one run. The judge forwards requests, reports and crashes to it."""
+    """Runs the clients during one run. The judge notifies this object of requests, reports and crashes."""
 
     def __init__(self, file: ExerciseFile, workload: Workload, judge: Judge, environment: Environment) -> None:
         self._file = file
@@ -64,7 +64,7 @@ class Clients:
         return max([self._final_time, *(client.busy_until for client in self._clients)])
 
     def plan_final_requests(self) -> None:
-        """Schedule them once the faults are over and the other clients have finished."""
+        """Schedule the final requests once all faults have ended and the other clients have finished."""
         now = self._scheduler.now
         if self._final_time or now < self._judge.calm_since() or any(client.pending for client in self._clients):
             return
@@ -143,7 +143,8 @@ class Clients:
             self._resume(client)
 
     def _parse(self, client: _Client, item: object) -> tuple[Request, float | None]:
-        """Return the request, whose `time` is the pause before it, and its timeout."""
+        """Parse a value yielded by a client into a request and a timeout. The request's `time` holds the delay before
+        it is sent."""
         nodes = self._judge.schedule.nodes
         try:
             match item:
@@ -184,7 +185,8 @@ class Clients:
             self._reject(client, problem)
 
     def _reject(self, client: _Client, problem: str) -> NoReturn:
-        """Blame the `yield` at which the client is suspended, following any `yield from`."""
+        """Report a mistake in the task at the `yield` where the client is suspended, following any `yield from`
+        delegation."""
         script: object = client.script
         line = None
         while isinstance(script, GeneratorType) and script.gi_frame is not None:

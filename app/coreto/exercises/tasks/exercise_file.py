@@ -1,7 +1,8 @@
 """An *exercise file* is a teacher's own exercise (docs/en/exercises/own-exercise.md). This module holds its source.
 
-The command reads it once, and sends the text to each worker, where `loader` runs it. So no file in a hand-in can take
-its place. Any error in it is a `Failure` with the rule `EXERCISE_MISTAKE`, which never counts against a student.
+The command reads the file once and sends its text to each worker, where `loader` runs it. So a file in a student's
+submission can't replace it. An error in the exercise file becomes a `Failure` with the rule `EXERCISE_MISTAKE`, which
+never counts against a student.
 """
 
 from __future__ import annotations

@@ -14,7 +14,8 @@ from coreto.texts.user_text import excerpt
 LEVELS_MAX = 20
 NODES_MIN, NODES_MAX = 2, 25
 LEVEL_KEYS = ("faults", "nodes", "never_crash", "max_permanent_crashes")
-"""Public, and never changed. They are keys rather than module-level names, which an older task may already use."""
+"""These keys are part of the public API, and must not change. They are dict keys because new module-level names could
+clash with names in existing tasks."""
 
 
 def parse_levels(file: ExerciseFile, levels: object) -> tuple[Level, ...]:
@@ -73,7 +74,8 @@ class _LevelParser:
         return tuple(sorted(numbers))
 
     def _check_crashes_can_happen(self, faults: set[str], cluster: Cluster) -> None:
-        """A fault that is silently skipped would let wrong solutions pass."""
+        """Reject a level whose crash faults can never occur. Silently skipping them would let incorrect solutions
+        pass."""
         largest = max(cluster.node_counts)
         crashes = faults & {"restarts", "permanent-crashes"}
         if "lossy-crashes" in faults and not crashes:
@@ -88,7 +90,8 @@ class _LevelParser:
             self._reject("permanent-crashes", problem)
 
     def _reject(self, string: object, problem: str) -> NoReturn:
-        """Blame the string's first line from this level's title on, or else an earlier one, in a shared constant."""
+        """Report a mistake at the first line that contains `string`, searching from this level's title. If there is
+        none, use an earlier occurrence, such as one in a shared constant."""
         title_line = self._file.line_of_string(self._title, "LEVELS")
         lines = self._file.lines_with_string(string)
         later_lines = [line for line in lines if line >= title_line]

@@ -99,7 +99,8 @@ def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:
 
 
 def _check_imports(file: ExerciseFile, file_name: str, tree: ast.Module) -> None:
-    """The teacher's Python may have modules that the students' packaged program lacks."""
+    """Reject imports of unsupported modules. The teacher's Python may have modules that are missing from the packaged
+    program that students use."""
     allowed = {*STANDARD_MODULES, *(name.partition(".")[0] for name in file.library)}
     if file_name != file.file_name:  # a library may extend `Node`
         allowed.add("coreto")

@@ -39,7 +39,7 @@ class ObservedFault:
 
 
 class ObservedNetwork:
-    """Builds both lists on demand, so a task that ignores them doesn't pay for them."""
+    """Builds the lists of messages and faults lazily, so that they cost nothing in tasks that don't use them."""
 
     def __init__(self, environment: Environment, nodes: range) -> None:
         self.were_messages_read = False

@@ -1,4 +1,5 @@
-"""A run as a task's checks see it. Its attributes are public, so their names never change."""
+"""The view of a run that is passed to a task's checks. Its attribute names are part of the public API, and must not
+change."""
 
 from __future__ import annotations
 
@@ -59,7 +60,7 @@ class ObservedRun:
         return self._network.faults() if self._network else []
 
     def fail(self, sentence: object, *events: Evidence) -> NoReturn:
-        """End the check: the solution is wrong, as these events show."""
+        """Fail the solution and end the check, citing the given events as evidence."""
         has_only_events = all(isinstance(event, Evidence) for event in events)
         if not isinstance(sentence, str) or not sentence.strip() or not has_only_events:
             raise TypeError(_('run.fail takes a message followed by events: run.fail("…", report, *others)'))

@@ -21,7 +21,7 @@ Script = Generator[object, object, object]
 
 
 class ClientScript(NamedTuple):
-    """A client and its start time, which is None for a final one."""
+    """A client's script and start time. The time is None for a final client, which runs after all other requests."""
 
     time: float | None
     script: Script

@@ -27,7 +27,7 @@ STEPS_PER_SEED = 150_000
 SECONDS_PER_SEED = 18
 """CPU time allowed per seed. Only a file with very slow handlers hits this limit first."""
 SEEDS_MIN = 200
-"""A search of fewer seeds gets the limits of this many, because shrinking a failure takes work too."""
+"""Limits are calculated for at least this many seeds, to leave room for shrinking a failure."""
 NOT_JUDGED = "not-judged"
 """The `Failure.rule` of a file that could not be read or run. Like `TOO_SLOW`, it says nothing about the algorithm."""
 
@@ -46,7 +46,7 @@ class HandIn(NamedTuple):
 
 
 class Assignment(NamedTuple):
-    """What the teacher asks for. None stands for any exercise, and for all levels."""
+    """The exercise and levels that the teacher assigned. None means any exercise or all levels, respectively."""
 
     seeds: range
     exercise: str | None = None
@@ -57,7 +57,7 @@ class Assignment(NamedTuple):
 
 @dataclass
 class FileVerdict:
-    """The result of one file."""
+    """The result of testing one student's file."""
 
     name: str
     exercise: str | None = None
@@ -75,7 +75,7 @@ class FileVerdict:
     remark: str = ""
     """What an autograder should show above the explanation, such as which files were ignored."""
     line_is_symptom: bool = False
-    """Whether the failure's line only made the report that a check rejected, and may be correct."""
+    """Whether the failure's line merely made the rejected report, so that the bug may be elsewhere."""
 
     @property
     def result(self) -> str:
@@ -85,7 +85,7 @@ class FileVerdict:
 
 
 def unattended_limits(seeds: range) -> Limits:
-    """Return limits under which every search ends, for when nobody is there to press Ctrl-C."""
+    """Return limits that guarantee the search terminates, for unattended runs where nobody can press Ctrl-C."""
     seed_count = max(seeds.stop - seeds.start, SEEDS_MIN)
     return Limits(total_seconds=SECONDS_PER_SEED * seed_count, total_steps=STEPS_PER_SEED * seed_count)
 
@@ -97,7 +97,8 @@ def judge_class(
     on_verdict: Callable[[FileVerdict], None],
     on_progress: Callable[[list[FileVerdict]], None] | None = None,
 ) -> list[FileVerdict]:
-    """Return the verdicts in file order. `on_progress` gets them all, unfinished, after each level."""
+    """Test all submissions, and return their verdicts in file order. After each level, `on_progress` is called with the
+    partial verdicts for all files."""
     limits = unattended_limits(assignment.seeds)
     verdicts = [FileVerdict(hand_in.name) for hand_in in hand_ins]
     futures: list[Future[FileVerdict]] = []

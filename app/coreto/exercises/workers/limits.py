@@ -39,8 +39,8 @@ from coreto.texts import _
 
 MIB = 1 << 20
 SPARE_MIB = 384
-"""The operating system's memory limit is this much higher than the watchdog's. It also counts memory that is only
-reserved, and the watchdog needs some to write its report."""
+"""The OS memory limit is this much higher than the watchdog's, because the OS also counts reserved memory, and the
+watchdog needs memory to write its report."""
 SAMPLE_SECONDS = 0.05
 GROWTH_MIB = 4
 """If memory grows by more than this between two samples, the kernel's time in between isn't charged to the solution.
@@ -53,7 +53,7 @@ set, as it is when a whole class is judged."""
 EXERCISE_RUN_SECONDS = 30
 """Total CPU time for a task's code in one run. Each call also has the same limit as a handler."""
 RECORD_BYTES = 250
-"""Roughly what the record of a run needs for each step and each action, without its payload."""
+"""Approximate bytes needed to record one step or action, excluding its payload."""
 QUIT_STATUS = 130
 """The exit status of a worker that ends without a result, for example after `q` in the debugger."""
 TOO_SLOW = "too-slow"
@@ -134,7 +134,8 @@ class Watchdog(Monitor):
         """The time that the teacher's code has used in this run, estimated from the samples."""
         self._exercise_call: FrameType | None = None
         self._exercise_call_seconds = 0.0
-        """The outermost frame of the task's last sampled call, and that call's share of the time."""
+        """The outermost frame of the most recently sampled call into the task's code, and the time used by that
+        call."""
         self._sampled_at = time.process_time()
         self._is_parent_alive = _parent_probe()
         self._step_count = 0
@@ -156,7 +157,8 @@ class Watchdog(Monitor):
         each."""
 
     def start(self, stack_file: IO[bytes]) -> None:
-        """`stack_file` receives the stack if the process crashes, or the timer ends it."""
+        """Start enforcing the limits. A stack dump is written to `stack_file` if the process crashes or the backstop
+        timer kills it."""
         self._stack_file = stack_file
         faulthandler.enable(stack_file)
         # SIGPROF comes when the backstop's timer expires. `faulthandler` prints the stack, and `chain` then passes the
@@ -194,7 +196,8 @@ class Watchdog(Monitor):
         os._exit(QUIT_STATUS)
 
     def _memory_failure(self, line: int | None) -> Failure:
-        """Blame the student's line, unless Coreto's own record of the run takes much of the memory."""
+        """Return an out-of-memory failure. It points to the student's line, unless Coreto's own trace of the run is
+        using much of the memory."""
         if _recorded_bytes(self.steps) > self._limits.memory_mib * MIB / 3:
             return self._limits.record_failure()
         return self._limits.memory_failure(line)
@@ -245,7 +248,8 @@ class Watchdog(Monitor):
         line = file.sources.line_of_frame(frames[0])
         if self._memory > self._limits.memory_mib * MIB:
             self._end(file.mistake(self._limits.memory_failure(line).sentence, line))
-        # Code that waits uses no CPU time, but must reach the limit after `WAITING_SECONDS_MAX` too.
+        # Blocked code uses no CPU time, so charge a minimum per sample. It then hits the limit after
+        # `WAITING_SECONDS_MAX`.
         seconds_min = self._limits.handler_seconds * SAMPLE_SECONDS / WAITING_SECONDS_MAX
         seconds = max(self._sampled_at - previous_time, seconds_min)
         if frames[-1] is not self._exercise_call:
@@ -310,7 +314,8 @@ def _loop_line(sources: SourceMap, main_source: str, frame: FrameType, lines: se
 
 
 def _recorded_bytes(steps: list[Step]) -> int:
-    """Estimate the size of a record from a sample, because the run keeps growing meanwhile."""
+    """Estimate the memory used by the recorded steps. Only a sample is measured, because the run is still adding
+    steps."""
     sample = steps[:: len(steps) // 1000 + 1]
     size = 0
     for step in sample:
@@ -321,7 +326,8 @@ def _recorded_bytes(steps: list[Step]) -> int:
 
 
 def _parent_probe() -> Callable[[], bool]:
-    """Return a function that checks whether the parent is still running. On Windows, `getppid` outlives the parent."""
+    """Return a function that checks whether the parent is still running. On Windows, `getppid` returns the same id even
+    after the parent exits."""
     parent = os.getppid()
     if sys.platform == "win32":
         import _winapi

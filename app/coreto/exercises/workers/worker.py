@@ -76,7 +76,7 @@ class Crashed(NamedTuple):
 
 
 def main() -> None:
-    """Serve the tasks on the pipe whose number is the program's argument."""
+    """Run the tasks that arrive on the pipe given as the command-line argument."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the terminal sends Ctrl-C to the parent too, which ends us
     # Keep the real standard error for the replies, so that nothing else that is written to descriptor 2 mixes in.
     replies = os.fdopen(os.dup(2), "wb")
@@ -125,7 +125,7 @@ def _run_tasks(setup: Setup, watchdog: Watchdog, tasks: IO[bytes], replies: IO[b
 
 
 def _load_solution(setup: Setup, watchdog: Watchdog) -> Solution:
-    """If the file was never meant to be a Python solution, report that instead of Python's error."""
+    """Load the solution. If the file clearly isn't a Python solution, say so instead of showing Python's error."""
     try:
         return Solution(setup.path, setup.source, watchdog, _terminal(setup.terminal_encoding))
     except FailureError as error:

@@ -59,7 +59,7 @@ def result_of(future: Future[Result]) -> Result:
 
 
 class WorkerPool:
-    """Its methods raise `FailureError` if the file cannot be judged. Workers start on demand."""
+    """A pool of worker processes, started on demand. Methods raise `FailureError` if the file cannot be judged."""
 
     def __init__(
         self,
@@ -79,8 +79,8 @@ class WorkerPool:
         self._busy_workers: set[WorkerProcess] = set()
         self._debugged_worker: WorkerProcess | None = None
         self._generation = 0
-        """Each task carries the value that this had when it was submitted. `_give_up_tasks` increments it, so older
-        tasks that are still queued cancel themselves, and the killed workers of running ones are not reused."""
+        """Each task is tagged with the current generation when it is submitted. After `_give_up_tasks` increments it,
+        older queued tasks cancel themselves, and the workers killed mid-task are not reused."""
         self._is_cancelled = False
 
     def __enter__(self) -> Self:
@@ -113,7 +113,8 @@ class WorkerPool:
         return bool(result_of(self._submit(Search.passes_first_seeds)))
 
     def warnings(self) -> list[str]:
-        """Return the judge's remarks on a solution that has passed. Their run never changes the verdict."""
+        """Return the judge's warnings about a passing solution. The extra run that collects them never affects the
+        verdict."""
         try:
             return list(result_of(self._submit(Search.warnings)))
         except FailureError:
@@ -174,10 +175,10 @@ class WorkerPool:
                 self._give_up_tasks()
 
     def _replay(self, stopped: Stopped, seed_schedule: Schedule) -> FailedRun:
-        """Return the run up to the handler that exceeded a limit, by repeating it in another worker.
+        """Replay a run in another worker, up to the handler that exceeded a limit, and return the result.
 
-        A worker that died without a reply has not said which schedule it ran. The result then has no steps, and
-        `seed_schedule` only serves to name the seed.
+        If the original worker died without replying, its schedule is unknown. The result then has no steps, and
+        `seed_schedule` is used only to identify the seed.
         """
         # The file gets no verdict, so there is no failed run to show.
         if stopped.failure.rule in (TOO_SLOW, EXERCISE_MISTAKE):

@@ -44,11 +44,12 @@ class LimitError(FailureError):
 
 
 class WorkerProcess:
-    """One thread at a time may give it tasks. Any thread may kill it."""
+    """A handle to one worker process. Only one thread at a time may submit tasks, but any thread may kill the
+    worker."""
 
     def __init__(self, setup: Setup, terminal: int | None = None) -> None:
-        """`terminal` is the descriptor for the solution's output. With it, the worker also shares our standard
-        input."""
+        """`terminal` is the file descriptor for the solution's output. If it is given, the worker also inherits our
+        standard input."""
         self._setup = setup
         reading_end, writing_end = os.pipe()
         self._tasks = os.fdopen(writing_end, "wb")
@@ -83,7 +84,7 @@ class WorkerProcess:
         self._process.kill()
 
     def close(self) -> None:
-        """No other thread may be in `call`."""
+        """Shut down the worker. Don't call this while another thread is in `call`."""
         with suppress(OSError):
             self._tasks.close()
         with self._process:
@@ -121,7 +122,8 @@ class WorkerProcess:
 
 
 def _line_in_stack(sources: SourceMap, output: str) -> int | None:
-    """`faulthandler` prints the stack, innermost frame first, if Python crashes or the timer of `limits` expires."""
+    """Find the solution's line in a `faulthandler` stack dump. The dump is printed, innermost frame first, if Python
+    crashes or the backstop timer in `limits` expires."""
     file_names = map(sources.file_name, [sources.path, *(helper.path for helper in sources.helpers.values())])
     by_printed_name = {name.encode("ascii", "backslashreplace").decode(): name for name in file_names}
     for printed_name, number in re.findall(r'File "(.*)", line (\d+)', output):

@@ -34,7 +34,8 @@ class _RunningBot(NamedTuple):
 
 
 class BotPool:
-    """Keeps a number of bots running, each in a thread. Any thread may call the methods; only `close` waits."""
+    """Keeps a given number of bots running, each in its own thread. All methods are thread-safe, and only `close`
+    blocks."""
 
     def __init__(
         self,

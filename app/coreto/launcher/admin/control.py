@@ -83,7 +83,7 @@ class ControlWorker(Worker):
         self.send_command(_WAKE)
 
     def deadline(self, now: float) -> float:
-        """Return when the next turn is due: immediately, if jobs are waiting."""
+        """Return when the event loop should next run, which is immediately if jobs are queued."""
         return now if self._jobs else super().deadline(now)
 
     def open(self) -> None:

@@ -155,11 +155,11 @@ class JournalClient(ABC):
         raise refusal
 
     def _wait_for_marks(self, marks: dict[str, int]) -> None:
-        """Wait until each of these roles has confirmed its mark or a later one, or has ended; else raise
-        `TimedOutError`.
+        """Wait until each role in `marks` has exited, or has confirmed at least the given `Mark` number. Raise
+        `TimedOutError` otherwise.
 
-        A joined server that has vanished from the list of roles does not count as ended: its machine may only be
-        unplugged. It cannot confirm either, so it is not waited for, and the error names it.
+        A joined server that disappears from the role list isn't treated as exited, because its machine may just be
+        disconnected. Since it can't confirm, it is listed in the error without being waited for.
         """
         deadline = time.monotonic() + CONFIRMATION_SECONDS
         while True:
@@ -215,8 +215,8 @@ class ControlClient(JournalClient):
         self._control_file = file
 
     def info(self) -> dict[str, Any]:
-        """Return the cluster's addresses (see `Cluster.info`). Only an open cluster's reply has the key `near`, with
-        the addresses for clients on this computer."""
+        """Return the cluster's addresses (see `Cluster.info`). If the cluster is open to other machines, the `near` key
+        holds the addresses for local clients."""
         try:
             return self._exchange(Info(), INFO_TIMEOUT_MS)
         except TimedOutError:  # the cluster is paused, or was killed and left the file behind
@@ -230,7 +230,7 @@ class ControlClient(JournalClient):
         return read_key(self._control_file.parent) if has_key else None
 
     def publisher_address(self) -> str:
-        """Return the proxy's address for publishers on this computer. `info` lacks it, so it is derived from the
+        """Return the proxy address for local publishers. It isn't included in `info`, so it is derived from the
         broker's address."""
         info = self.info()
         # `successor` has the addresses of a machine that has taken over from this one; for `near`, see `info`.
@@ -242,7 +242,7 @@ class ControlClient(JournalClient):
         return f"{scheme_and_host}:{int(port) - BROKER + XSUB}"
 
     def open(self, host: str = "", *, terminals: bool = False) -> NetworkAccess:
-        """Choose the address for invitations, or let other machines in (see `OpenToNetwork`)."""
+        """Set the address shown in invitations, or allow connections from other machines (see `OpenToNetwork`)."""
         return msgspec.convert(self.ask(OpenToNetwork(host, terminals)), NetworkAccess)
 
     def wake(self, name: str) -> None:
@@ -251,7 +251,8 @@ class ControlClient(JournalClient):
             self.ask(Restart(name))
 
     def refuse_resting(self, name: str) -> None:
-        """Raise `RefusedError` if the server to be removed from the voters is resting, and so has no vote."""
+        """Raise `RefusedError` on an attempt to remove a voter that has already lost its vote and been stopped (a
+        resting server)."""
         if name in self.info().get("resting", ()):
             message = _("{name} is not a voter and has stopped. To bring it back, type /promote {name}.", name=name)
             raise RefusedError(message, "refused")
@@ -303,7 +304,8 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
-        """Explain the silence: another machine is using the folder, the cluster is unresponsive, or none is running."""
+        """Return an error that explains why there was no reply: another machine is using the folder, the cluster is
+        unresponsive, or no cluster is running."""
         from coreto.launcher.data.folder import DataFolder, in_use_elsewhere_message  # as in `is_running`
 
         if machine := DataFolder(self._control_file.parent).in_use_elsewhere():

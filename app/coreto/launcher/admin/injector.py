@@ -98,7 +98,7 @@ class FaultInjector:
         self._role_faults: dict[str, dict[str, AnyRoleFault]] = {}
         """The active faults, by role name and fault code."""
         self._injected_at: dict[tuple[str, str], float] = {}
-        """When each of them was last injected, in monotonic seconds."""
+        """When each active role fault was last injected, in monotonic seconds."""
         self._latest_mark = 0
         self._confirmed_marks: dict[str, int] = {}
         """The number of the latest `Mark` that each role has confirmed (see `_wait_for`)."""
@@ -132,8 +132,8 @@ class FaultInjector:
         return self.reply_about([name for name in names if self.state(name) == "running"])
 
     def reply_about(self, names: Collection[str]) -> dict[str, Any]:
-        """Return the reply to a request that affects these roles. `unconfirmed` has the mark that each lagging one must
-        still reach."""
+        """Build the reply to a request that affects these roles. Its `unconfirmed` field maps each lagging role to the
+        `Mark` number that it has yet to confirm."""
         unconfirmed = {name: self._awaited_marks[name] for name in self._lagging() if name in names}
         return {"done": False, "unconfirmed": unconfirmed} if unconfirmed else {"done": True}
 
@@ -163,7 +163,7 @@ class FaultInjector:
         return self._latest_mark
 
     def _lagging(self) -> dict[str, int]:
-        """Return the latest confirmed mark of each role that has not reached its awaited mark yet."""
+        """For each role that still has commands to confirm, return the number of the last `Mark` that it confirmed."""
         return {
             name: confirmed_mark
             for name, awaited_mark in self._awaited_marks.items()
@@ -177,9 +177,9 @@ class FaultInjector:
         self._wait_for([name for name in self._roles if self.state(name) == "running"], awaited_names)
 
     def _wait_for(self, names: list[str], awaited_names: Collection[str]) -> None:
-        """Send a new mark to the roles in `names`, and wait up to `COMMAND_TIMEOUT` until they have confirmed it.
+        """Send a new `Mark` to the roles in `names`, and wait up to `COMMAND_TIMEOUT` for them to confirm it.
 
-        After that time, those that are also in `awaited_names` count as lagging until they confirm.
+        A role in `awaited_names` that misses this timeout counts as lagging until it confirms.
         """
         mark_number = self._new_mark()
         for name in names:
@@ -261,8 +261,8 @@ class FaultInjector:
         self._wait_for_end(name)
 
     def _wait_for_end(self, name: str) -> bool:
-        """Wait for a role to end, and return whether it did so in time. If not, await a mark that is never sent, so
-        that the role counts as lagging until it has ended."""
+        """Wait for a role to exit, and return whether it did so in time. On timeout, keep the role listed as lagging
+        until it exits, by expecting a `Mark` that is never sent."""
         has_ended = self._roles[name].join()
         if not has_ended:
             self._awaited_marks[name] = self._new_mark()
@@ -290,7 +290,7 @@ class FaultInjector:
         self._states[name] = "killed"
         role.resume()
         role.stop()
-        if not self._wait_for_end(name):  # two runs must not share one disk
+        if not self._wait_for_end(name):  # the old and new instances must not share one disk
             reason = _("it has not confirmed that it has stopped. Try again in a moment.")
             raise RequestRefusedError("not_started", name=name, reason=reason)
 
@@ -411,7 +411,7 @@ class FaultInjector:
         return FaultsInForce(tuple(roles), tuple(self._link_faults.values()), lagging=lagging)
 
     def _role_state(self, name: str, *, is_lagging: bool) -> RoleState:
-        """A role is reported as running until it has confirmed its pause or exited."""
+        """Return the state to report for a role. It counts as running until it has confirmed a pause or exited."""
         state, faults = self.state(name), tuple(self._faults_of(name))
         if is_lagging and state != "running":
             return RoleState(name, "running", faults, requested_state=state)

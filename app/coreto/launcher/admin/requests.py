@@ -60,7 +60,7 @@ class Bots(ControlRequest, frozen=True, tag="bots"):
 
     count: int | None = None
     unused_names: tuple[str, ...] = ()
-    """Names that new bots may take; `count` of them are enough."""
+    """Names available for new bots. At most `count` are needed."""
 
 
 class Endpoints(msgspec.Struct, frozen=True):

@@ -123,7 +123,7 @@ class Addresses(msgspec.Struct, frozen=True):
         return room_host(self.preferred) if self.host in EVERY_INTERFACE else self.host
 
     def room_address(self) -> RoomAddress:
-        """Return the object that finds the next `advertised_host` when this computer's addresses change."""
+        """Return a `RoomAddress`, which selects a new address to advertise when this computer's IP addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
             # The ports are bound to this one address, so we can't fall back on the computer's other networks.
             return RoomAddress(self.host, allows_fallback=False)
@@ -184,11 +184,11 @@ def joining_command(command: str, host: str, base_port: int, *flags: str) -> str
 
 
 def claim(port: int, claims: ExitStack) -> bool:
-    """Reserve a TCP port number against other Coreto programs on this computer, until `claims` is closed. Return False
-    if one of them has reserved it.
+    """Reserve a TCP port number until `claims` is closed, so that other local Coreto processes don't pick it. Return
+    False if it is already reserved.
 
-    Programs that start together would all find the same TCP port free, because they bind it only later. So each first
-    binds the UDP port with the same number, which only one of them can do.
+    Processes that start together would all see the same TCP port as free, because they don't bind it until later. So
+    each first binds the UDP port with the same number, which acts as a lock.
     """
     try:
         claims.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((LOOPBACK, port))

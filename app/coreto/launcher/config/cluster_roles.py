@@ -135,7 +135,8 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
 
 
 def _advertised_address(cluster: ClusterDescription, identity: BootstrapRecord) -> str:
-    """Like `Addresses.advertised`, but keep the preferred address even while this computer does not have it."""
+    """Like `Addresses.advertised`, but use the preferred IP address even if it isn't currently assigned to this
+    computer."""
     cluster_addresses = cluster.addresses
     if cluster_addresses.is_open and not cluster_addresses.advertise and cluster_addresses.host in EVERY_INTERFACE:
         _name, offset = peer_port(identity)

@@ -86,7 +86,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def cluster_id(self) -> str:
-        """The cluster id of most servers in the folder. One may differ, if `coreto recover` was run on it alone."""
+        """The cluster id shared by most servers in the folder. A server can have a different id if `coreto recover` was
+        run on that server alone."""
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster_id, _count)] = servers_by_cluster.most_common(1)
         return cluster_id
@@ -106,7 +107,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def successor_roles(self) -> dict[str, str]:
-        """The addresses of the successor's roles (see `ServerList.roles`); empty without a successor."""
+        """The role addresses on the machine that took over from this one (see `ServerList.roles`); empty if there was
+        no takeover."""
         return self.lab.follow_command.roles if self.lab and self.lab.successor else {}
 
     @property

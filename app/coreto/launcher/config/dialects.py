@@ -71,8 +71,7 @@ def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
 
 
 def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
-    """Return the services, keys and statuses in Coreto's own messages, by the dialect section and table that translates
-    them."""
+    """Return the service names, keys and statuses that Coreto's messages use, grouped by dialect section and table."""
     from coreto.wire.schema import ALIASES
 
     envelope_keys = {"service", "data", "timestamp", "clock", "id"}
@@ -97,7 +96,8 @@ def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
 
 
 def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
-    """Yield the entries that can never match, because their Coreto side names something that Coreto doesn't use."""
+    """Yield the dialect entries that have no effect, because they refer to a service, key or status that Coreto doesn't
+    use."""
     for (section, table_name), coreto_words in _coreto_words().items():
         table = getattr(getattr(dialect, section), table_name)
         for left, right in table.items():

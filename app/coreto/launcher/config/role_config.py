@@ -39,7 +39,7 @@ class _AnsweringConfig(_Config, frozen=True, kw_only=True):
 
 
 class ReferenceConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="reference"):
-    """For the fields, see `ReferenceRole`."""
+    """The reference's configuration. `ReferenceRole` documents the fields."""
 
     name: str = "reference"
     binds: tuple[str, ...]
@@ -49,7 +49,7 @@ class ReferenceConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="referenc
 
 
 class BrokerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="broker"):
-    """For the fields, see `BrokerRole`."""
+    """The broker's configuration. `BrokerRole` documents the fields."""
 
     name: str = "broker"
     frontends: tuple[str, ...]
@@ -65,7 +65,7 @@ class BrokerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="broker"):
 
 
 class ProxyConfig(_Config, frozen=True, kw_only=True, tag="proxy"):
-    """For the fields, see `make_proxy`."""
+    """The proxy's configuration. `make_proxy` documents the fields."""
 
     name: str = "proxy"
     xsub: tuple[str, ...]
@@ -91,7 +91,7 @@ class ViewConfig(_Config, frozen=True, kw_only=True, tag="view"):
 
 
 class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
-    """For the fields, see `ServerRole`."""
+    """A server's configuration. `ServerRole` documents the fields."""
 
     addresses: ServerAddresses
     folder: Path

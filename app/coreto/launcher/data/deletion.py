@@ -65,8 +65,8 @@ def _ownership_of_files(folder: Path) -> Iterator[bool]:
 
 
 def _is_users_backup(folder: Path) -> bool:
-    """Whether the user made this backup. `is_own_file` accepts a manifest only in folders that Coreto creates
-    automatically, such as `before-upgrade-7`."""
+    """Whether a folder is a backup made by the user. `is_own_file` recognises a manifest only in automatic backups,
+    such as `before-upgrade-7`."""
     manifest = folder / "backup.json"
     return manifest.is_file() and (folder / "servers").is_dir() and not is_own_file(manifest)
 
@@ -88,15 +88,16 @@ def delete_file(path: Path) -> None:
 
 
 def vacate(path: Path) -> None:
-    """Free a file name that Coreto needs: delete the file if it is Coreto's, or else rename it with a number."""
+    """Free up a file name that Coreto needs. Delete the existing file if Coreto wrote it; otherwise add a number to its
+    name."""
     delete_file(path)
     if path.is_file():
         keep_beside(path)
 
 
 def delete_database(path: Path) -> None:
-    """Delete a database that is not open, with the files that SQLite keeps beside it. If it is not Coreto's, rename
-    them with a number instead."""
+    """Delete a closed database and SQLite's auxiliary files. If Coreto didn't create the database, keep the files and
+    add a number to their names."""
     if path.is_file() and not is_own_database(path):
         _keep_database_beside(path)
         return
@@ -153,8 +154,8 @@ def _remove_if_empty(folder: Path) -> None:
 
 
 def replace_folder(source: Path, target: Path) -> None:
-    """Rename the folder `source` to `target`, deleting Coreto's files in the old `target`. Other files there keep their
-    paths, or get a number if their names collide with files in `source`."""
+    """Rename the folder `source` to `target`, deleting Coreto's files in the old `target`. Any other files stay in
+    place, with a number added to names that collide with files in `source`."""
     delete_own_files(target)
     if target.exists():
         _move_contents(target, source)

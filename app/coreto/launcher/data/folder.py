@@ -226,7 +226,7 @@ class DataFolder:
         self._lock.sign()
 
     def in_use_elsewhere(self) -> str:
-        """Return the name of the machine that holds the lock, or an empty string unless it is another machine."""
+        """If another machine holds the lock, return its name. Otherwise return an empty string."""
         return self._lock.held_elsewhere()
 
     def release(self) -> None:
@@ -251,7 +251,7 @@ class DataFolder:
         return sorted(entry for entry in entries if entry != self.stream and _may_be_server(entry))
 
     def bookmarks(self) -> dict[str, Bookmark]:
-        """Return how far each intact server has read the NATS stream, by the name of its folder."""
+        """Return each intact server's position in the NATS stream, keyed by folder name."""
         bookmarks = {}
         for folder in self.server_folders():
             with suppress(StoreError, DamageError):
@@ -431,7 +431,7 @@ def bookmark_of(store: ServerStore) -> Bookmark:
 def _may_be_server(entry: Path) -> bool:
     """Whether an entry in `servers/` is a server's folder, or a link to one on an unmounted disk.
 
-    File managers and sync tools add files and folders of their own.
+    Not every entry is a server, because file managers and sync tools create their own files and folders.
     """
     if entry.name.startswith((".", "@", "$")) or is_system_file(entry.name):
         return False
@@ -514,7 +514,7 @@ class FolderLock:
     def sign(self) -> None:
         """Write this machine's name next to our lock. Lab machines often share a network home folder, and this lets an
         error message on another machine say where the cluster is running."""
-        with suppress(OSError):  # the servers report a full disk
+        with suppress(OSError):  # if the disk is full, the servers will report it
             write_whole(self._machine_file, socket.gethostname().encode())
             self._is_signed = True
 

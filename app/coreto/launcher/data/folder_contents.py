@@ -23,8 +23,8 @@ def read_contents(folder: DataFolder) -> FolderContents:
     servers = {path.name: _read_server(path, folder) for path in folder.server_folders()}
     usable = [server for server in servers.values() if isinstance(server, UsableServer)]
     lab_files = [LAB_FILE, TEACHER_KEY_FILE]
-    # A cluster key alone doesn't indicate a lab, because `coreto key` can create it before the first run. Together with
-    # server folders, even wiped ones, it does: a 0.2 lab has neither of the other two files.
+    # A cluster key alone doesn't indicate a lab, because `coreto key` can create one before the first run. But a key
+    # plus server folders (even wiped ones) does, because labs from release 0.2 have neither of the other two files.
     if servers:
         lab_files.append(KEY_FILE)
     contents = FolderContents(

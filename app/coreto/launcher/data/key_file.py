@@ -91,10 +91,10 @@ def own_secret(file: Path) -> OwnerSecret | None:
 
 
 class JoinCode:
-    """Stores the key that the user gave with `--join` in a server's folder, once that is safe.
+    """Saves the `--join` key in a server's folder, without replacing an existing key too early.
 
-    The folder may already have the key of another cluster. If the new cluster refuses the server, it needs that old key
-    to return to its own. So call `keep_if_first` at the start, and `keep` when the server has been admitted.
+    The folder may hold another cluster's key, which the server needs to rejoin that cluster if the new one rejects it.
+    So call `keep_if_first` at startup, and `keep` once the server has been admitted.
     """
 
     def __init__(self, folder: Path, key: ClusterKey) -> None:

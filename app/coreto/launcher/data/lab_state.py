@@ -1,5 +1,5 @@
-"""Reads and writes `lab.json`, where each lab machine records the lab's first machine so that it can restart without
-flags (docs/design/take-over.md)."""
+"""Reads and writes `lab.json`. Each lab machine uses this file to remember which machine runs the broker (the *first
+machine*), so that it can restart without flags (docs/design/take-over.md)."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
 
 
 def write_lab_state(folder: Path, state: LabState) -> None:
-    """Raise `ExplainedError` if the file cannot be written; an existing one is then unchanged."""
+    """Write `lab.json`. On failure, raise `ExplainedError` and leave any existing file unchanged."""
     file = folder / LAB_FILE
     try:
         encoded = msgspec.json.encode(msgspec.structs.replace(state, format=FORMAT))

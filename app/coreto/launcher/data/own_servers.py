@@ -36,7 +36,7 @@ class OwnServers(NamedTuple):
 
 
 def prepare_servers(folder: DataFolder, description: ClusterDescription, notify: Callable[[str], None]) -> OwnServers:
-    """Execute `decide_up`'s decision for a locked folder. Raise `StartError` if it is a refusal."""
+    """Prepare the servers in a locked folder as `decide_up` directs. Raise `StartError` if it refuses to start."""
     contents = read_contents(folder)
     match decide_up(contents, UpFlags(description.servers, wants_stream=bool(description.log))):
         case CreateCluster():
@@ -68,8 +68,8 @@ def prepare_servers(folder: DataFolder, description: ClusterDescription, notify:
 
 
 def _is_local_learner(contents: FolderContents, name: str) -> bool:
-    """Whether a server has no vote in a cluster that lives entirely in this folder, as after running `--servers 5` on a
-    folder with three voters."""
+    """Whether a server is a non-voter in a cluster stored entirely in this folder. This happens, for example, after
+    using `--servers 5` on a folder with three voters."""
     is_one_machine = contents.knows_voters and not contents.voters_elsewhere and not contents.lab
     return is_one_machine and all(voter.name != name for voter in contents.config.voters)
 
@@ -92,7 +92,8 @@ def _learners_notice(names: Sequence[str], voters: Sequence[str]) -> str:
 
 
 def _create_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
-    """Create `count` servers with the log of the folder's restored single server, and then delete that server."""
+    """Create `count` servers from the log of the single server that was restored into this folder, and then delete the
+    original."""
     from coreto.launcher.offline.locked_folder import change_failed
     from coreto.launcher.offline.new_cluster import populate
 

@@ -88,7 +88,7 @@ def is_own_database(path: Path) -> bool:
 
 
 def is_own_nats_folder(folder: Path) -> bool:
-    """Whether Coreto created this folder for a NATS server, which names the files in it itself."""
+    """Whether Coreto created this folder for a NATS server. NATS chooses the names of the files inside."""
     if not _NATS_FOLDER.fullmatch(folder.absolute().as_posix()):
         return False
     has_own_settings = _is_json_with(("server_name", "jetstream", "sync_interval"), folder / "settings.conf")

@@ -76,10 +76,11 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def relative(self) -> BootstrapRecord:
-        """Any server in the folder's cluster. New servers copy the cluster id and the founders from it.
+        """An arbitrary server in this folder's cluster, from which new servers copy the cluster id and the initial
+        voters.
 
-        The folder's cluster is the one that most servers here belong to. One may differ if `coreto recover` was run on
-        it alone.
+        The folder's cluster is the one that most of its servers belong to. A server can belong to another cluster if
+        `coreto recover` was run on that server alone.
         """
         servers_by_cluster = Counter(identity.cluster for identity in self.identities)
         [(cluster, _count)] = servers_by_cluster.most_common(1)
@@ -93,9 +94,12 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def own_names(self) -> set[str]:
-        """The servers that belong in this folder: those that have a folder in `servers/`, and the founders that still
-        vote, even if their folders are lost. The founders are not added if this folder entered the lab by `--take-over`
-        without a usable server (`LabState.has_joined`)."""
+        """The names of the servers that belong in this folder.
+
+        These are the servers with a folder in `servers/`, plus any initial voters that still vote, even if their
+        folders are missing. Initial voters aren't added if this folder joined the lab through `--take-over` with no
+        usable server (`LabState.has_joined`).
+        """
         founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
         return voters | {identity.name for identity in self.identities} | {*self.unusable, *self.blank}
@@ -108,7 +112,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def needs_other_machines(self) -> bool:
-        """Whether this folder's cluster can't work on loopback alone."""
+        """Whether this folder's cluster depends on other machines, and so can't run on loopback only."""
         if self.lab is not None:
             may_lack_voters = not self.knows_voters and not self.has_majority
             if self.lab.has_joined or may_lack_voters:
@@ -117,8 +121,8 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def knows_voters(self) -> bool:
-        """Whether `config` can be trusted. In a lab this is false until a server here has copied the log, because a new
-        server knows only the founders."""
+        """Whether the voter list in `config` is reliable. In a lab, this is false until a local server has copied the
+        log, because a new server knows only the initial voters."""
         return self.lab is None or any(server.has_log for server in self.usable)
 
     @property
@@ -141,7 +145,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def replicas_with_data(self) -> set[str]:
-        """The ids of the usable servers, and of the voters in other folders, which probably have their data."""
+        """The ids of the replicas assumed to have data: the usable servers here, and the voters in other folders."""
         return {identity.replica for identity in self.identities} | {voter.replica for voter in self.voters_elsewhere}
 
     @property
@@ -178,7 +182,8 @@ class JoinCluster(msgspec.Struct, frozen=True):
 
 
 class TakeOver(msgspec.Struct, frozen=True):
-    """Replace a running lab's first machine. The folder then has a usable server, and startup continues."""
+    """Take over from the machine that runs a lab's broker. Afterwards the folder has a usable server, and startup
+    continues."""
 
 
 class RefuseStart(msgspec.Struct, frozen=True):
@@ -207,8 +212,8 @@ def decide_up(
     usable_names = {identity.name for identity in contents.identities}
     lost_names = sorted(contents.own_names - usable_names - contents.unusable.keys())
     warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
-    # A missing majority is a reason to refuse only if data was lost here, or if this folder is the whole cluster.
-    # Otherwise voters in other folders may know of later changes of the voters.
+    # Refuse to start without a majority only if data was lost here, or if this folder holds the whole cluster.
+    # Otherwise, voters elsewhere may know of later membership changes.
     has_lost_data = bool(lost_names or warnings)
     is_whole_cluster = not contents.voters_elsewhere and not contents.lab
     needs_majority_here = (has_lost_data or is_whole_cluster) and not contents.may_have_former_voters
@@ -236,8 +241,8 @@ def decide_server(
             )
         )
     founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
-    # With `--genesis N`, the folder's server must be one of exactly N founders, so that this merely repeats its first
-    # command.
+    # Accept `--genesis N` only as a repeat of the original command: the folder's server must be one of exactly N
+    # initial voters.
     if cluster_size and (len(founders) != cluster_size or server.bootstrap_record.replica not in founders):
         return RefuseStart(
             _(
@@ -254,7 +259,7 @@ def _has_cluster_remains(contents: FolderContents) -> bool:
 
 
 def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseStart:
-    """Handle a folder with no usable server: create a cluster only if there is no trace of another."""
+    """Handle a folder with no usable server. Create a cluster only if there is no sign of an earlier one."""
     for problem in contents.unusable.values():
         if not isinstance(problem, DamagedFileError):  # the disk may be full, or the file from a newer version
             return RefuseStart(str(problem))
@@ -312,7 +317,7 @@ def _new_servers(contents: FolderContents, lost_names: list[str], count: int) ->
 
 
 def _unusable_server_message(contents: FolderContents, name: str) -> str:
-    """Return what is wrong with an unusable server, and what to do."""
+    """Return a message that explains why a server is unusable and how to fix it."""
     # Each `Sentence` is the key of a hint, which `advising` appends to the damaged-file error.
     if contents.has_majority:
         remedy = Sentence("wipe_one_server", {"name": name, "folder": str(contents.path)})

@@ -141,8 +141,8 @@ class LogStream:
             self._write_location()
 
     def open_for(self, cluster: str, requested_urls: Sequence[str], bookmarks: Sequence[Bookmark]) -> None:
-        """Open the stream for a cluster that is about to start, and show any warnings about it. If the stream doesn't
-        continue the log, raise `ExplainedError` and leave the folder unchanged.
+        """Open the stream for a cluster that is about to start, and show any warnings. If the stream is inconsistent
+        with the servers' log, raise `ExplainedError` and leave the folder unchanged.
 
         `bookmarks`: how far each server has read the stream; empty if the cluster has never run.
         """
@@ -205,7 +205,8 @@ class LogStream:
         write_whole(self.file, "\n".join([*self.urls, ""]).encode())
 
     def _verify(self, cluster: str, bookmarks: Sequence[Bookmark], recorded_location: Sequence[str]) -> None:
-        """Check that the stream continues the log, and record its location. Create it if the cluster has none yet."""
+        """Check that the stream is consistent with the servers' log, and record its location. Create the stream if the
+        cluster doesn't have one yet."""
         from coreto.roles.nats_offline import NoStreamError
 
         location = OWN if self.servers else self.urls
@@ -265,7 +266,8 @@ class LogStream:
         self._thread.start("nats", self._keep_running)
 
     def _password(self) -> str:
-        """Return the previous run's password, which joined servers still use, or create one."""
+        """Return the NATS password. Reuse the previous run's password if there is one, because joined servers still use
+        it."""
         with suppress(OSError, ValueError, LookupError, TypeError):
             former_password = json.loads((self._folder / NAMES[0] / SETTINGS).read_bytes())["authorization"]["password"]
             if re.fullmatch(r"[0-9a-f]{32}", former_password):

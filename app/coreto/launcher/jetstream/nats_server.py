@@ -52,8 +52,8 @@ class NatsServer:
     like a role. A thread of `LogStream` regularly calls `start_if_needed` and `confirm_mark`."""
 
     def __init__(self, program: str, folder: Path, on_mark: Callable[[str, int], None]) -> None:
-        """`folder` has the name of the server, and contains its settings. `on_mark` is called to confirm each `Mark`
-        command, with the name of this server and the number of the command."""
+        """`folder` is named after the server and contains its settings. `on_mark` is called with the server's name and
+        the mark number to confirm each `Mark` command."""
         self._program = program
         self._folder = folder
         self._on_mark = on_mark
@@ -83,8 +83,8 @@ class NatsServer:
         return self._started.wait(STOP_SECONDS)
 
     def start_if_needed(self) -> bool:
-        """Start the process if it should be running but isn't, for example after a crash. Return False once, when we
-        give up on the server."""
+        """Start the process if it should be running but isn't, for example after a crash. Return False only from the
+        call that gives up on restarting it."""
         with self._lock:
             if not self._should_run or self.is_alive():
                 return True
@@ -113,7 +113,7 @@ class NatsServer:
             self.confirm_mark()
 
     def confirm_mark(self) -> None:
-        """Confirm the latest `Mark`, unless a pause has yet to take effect, as during a write to a slow disk."""
+        """Confirm the latest `Mark`, unless a pause is still pending. A write to a slow disk can delay a pause."""
         with self._lock:
             mark = self._unconfirmed_mark
             if mark is None:
@@ -141,7 +141,7 @@ class NatsServer:
         self._stop_with_signal("SIGTERM")
 
     def join(self) -> bool:
-        """Wait until the process has exited. Kill it if that takes too long, so the result is always True."""
+        """Wait for the process to exit, killing it if it takes too long. Always returns True."""
         if self._process is not None:
             wait_or_kill(self._process, STOP_SECONDS)
         return True

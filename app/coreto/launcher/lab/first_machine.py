@@ -1,7 +1,7 @@
-"""Queries and changes which machine a lab's servers follow.
+"""Queries and changes which machine a lab's servers use as their *first machine*.
 
-A server *follows* the first machine whose broker, proxy and reference it uses. `core.take_over` decides what to send,
-and docs/design/take-over.md has the rules. There are two messages:
+The first machine runs the broker, proxy and reference, and a server that uses them is said to *follow* it.
+`core.take_over` decides what to send, and docs/design/take-over.md has the rules. There are two messages:
 
 - A *question* asks a server which first machine it follows; asking all servers is a *survey*. It requires the cluster
   key, which every server has.
@@ -37,7 +37,7 @@ _ROLE_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.R
 
 
 def roles_at(host: str, base_port: int) -> dict[str, str]:
-    """Return the addresses of a first machine for `ServerList.roles`."""
+    """Return the addresses of the shared roles on `host`, in the format of `ServerList.roles`."""
     return {role: f"tcp://{host}:{base_port + offset}" for role, offset in _ROLE_PORTS.items()}
 
 
@@ -47,12 +47,13 @@ def new_tie_break() -> str:
 
 
 def sealing_key(teacher: ClusterKey) -> TeacherKey:
-    """Convert the teacher's key to the form that `core.take_over` uses to sign (seal) a first machine's description."""
+    """Convert the teacher's key to the signing key that `core.take_over` uses for `FirstMachine` records."""
     return TeacherKey(teacher.public.decode(), teacher.secret)
 
 
 def ask_whom_they_follow(context: Context, key: ClusterKey, servers: Mapping[str, str]) -> dict[str, FirstMachine]:
-    """Return the answers of the servers that respond. `servers` maps names to addresses."""
+    """Ask each server which machine's broker it uses, and return the replies that arrive. `servers` maps names to
+    addresses."""
     with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
         replies = pool.map(lambda address: _exchange(context, address, WHOM_DO_YOU_FOLLOW, key), servers.values())
         answers = dict(zip(servers, map(decode_command, replies), strict=True))
@@ -88,14 +89,18 @@ class _Server(NamedTuple):
     address: str
 
     def name_in_survey(self, voters: Mapping[str, str]) -> str:
-        """Return the key of this server's answer in a survey. Any server can claim a voter's name. If it is not at that
-        voter's address, it gets another key, so that its answer does not count as the voter's."""
+        """Return the name under which this server's survey reply is stored.
+
+        Any server can claim a voter's name. If its address doesn't match the voter's, the address is appended to the
+        name, so that the reply isn't counted as the voter's.
+        """
         has_name_of_other_voter = voters.get(self.name, self.address) != self.address
         return f"{self.name} at {self.address}" if has_name_of_other_voter else self.name
 
 
 class LabServerCaller:
-    """Finds, queries and calls a lab's servers. Its methods block on the network, and aren't thread-safe."""
+    """Discovers a lab's servers, queries them, and tells them which machine to use. The methods block on network I/O,
+    and aren't thread-safe."""
 
     def __init__(self, context: Context, key: ClusterKey, teacher: ClusterKey) -> None:
         self._context = context
@@ -111,9 +116,10 @@ class LabServerCaller:
         """Set this from any thread to end a survey early."""
 
     def survey(self, own_addresses: Sequence[str], seeds: Sequence[str]) -> Survey:
-        """Ask which machine they follow: the voters, and every other server that responds or has responded before.
+        """Ask the lab's servers which machine's broker they use. This covers the voters, and any other server that is
+        responding or has responded before.
 
-        `own_addresses`: the local servers. `seeds`: other addresses that may lead to the lab.
+        `own_addresses`: the local servers. `seeds`: additional addresses through which to discover servers.
         """
         voters = self._ask_voters(own_addresses)
         self._remember_live_servers([*own_addresses, *seeds])
@@ -134,7 +140,7 @@ class LabServerCaller:
         return {server.name_in_survey(voters): server.address for server in servers}
 
     def call(self, calls: Sequence[CallServer]) -> None:
-        """Send calls to servers found by the latest survey."""
+        """Tell servers found by the latest survey which machine to use, as specified in `calls`."""
 
         def call_one(call: CallServer) -> None:
             address = self._surveyed_addresses[call.server]

@@ -1,9 +1,9 @@
 """Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`).
 
-A server learns which machine is first in two ways: from a *greeting* by the machine that it connects to, or from a
-*call* by a machine that has taken over. The `FirstMachineFollower` state machine decides whether to trust them. This
-driver stores the result in `lab.json`, and turns it into a `Follow` command that makes the server use that machine's
-broker, proxy and reference.
+The lab's *first machine* runs the broker, proxy and reference. A server learns about it in two ways: from a *greeting*
+sent by the machine that it connects to, or from a *call* sent by a machine that has taken over. The
+`FirstMachineFollower` state machine decides whether to trust these messages. This driver saves the result in
+`lab.json`, and turns it into a `Follow` command that connects the server to that machine.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from coreto.net.role_commands import Follow, decode_command
 
 
 class FollowerDriver:
-    """Stores which first machine the server follows, and derives the server's `Follow` command from that. May be used
-    from any thread."""
+    """Records which machine provides the server's broker, proxy and reference, and builds the matching `Follow`
+    command. Thread-safe."""
 
     def __init__(
         self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
@@ -46,8 +46,8 @@ class FollowerDriver:
         return self._follower.first.teacher.encode() if self._follower.first else b""
 
     def follow_command(self) -> Follow | None:
-        """Return the command to send to the server, now and after each restart; None while no first machine is
-        known."""
+        """Return the `Follow` command to send to the server now and after each restart, or None if the broker's machine
+        isn't known yet."""
         first_machine = self._follower.first
         if first_machine is None:
             return None
@@ -59,14 +59,15 @@ class FollowerDriver:
         self._handle(lambda follower: follower.on_greeting(first))
 
     def on_call(self, message: bytes) -> bytes:
-        """Handle a message from a connection that has the teacher's key. The empty reply only unblocks the caller."""
+        """Handle a message from a connection authenticated with the teacher's key. The reply is empty, and serves only
+        to unblock the sender."""
         if isinstance(caller := decode_command(message), FirstMachine):
             self._handle(lambda follower: follower.on_call(caller, time.monotonic()))
         return b""
 
     def _handle(self, transition: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
-        """Try a transition on a copy of the follower, and keep the copy once its state is stored. If it cannot be
-        stored, the message counts as lost, and the first machine calls again (docs/design/take-over.md, T2)."""
+        """Apply a transition to a copy of the state machine, and adopt the copy once its state is saved. If saving
+        fails, the message is treated as lost, and its sender will retry (docs/design/take-over.md, T2)."""
         with self._lock:
             follower = copy.copy(self._follower)
             for effect in transition(follower):

@@ -43,7 +43,7 @@ JOINED_MAX = 128
 REPORT_TIMEOUT = 5.0
 """A server that has not reported for this many seconds counts as having left."""
 INCARNATIONS_MAX = 1024
-"""How many runs of joined servers to remember a report number for."""
+"""Maximum number of server incarnations whose latest report number is remembered."""
 REQUESTS_RATE = 5.0
 """Maximum requests per second from one connection; further ones get no reply."""
 REQUESTS_MAX = 200
@@ -90,8 +90,8 @@ class JoinedServerHandle:
         self._send(RESUME)
 
     def kill(self) -> None:
-        """End the server immediately. Its program keeps running, and waits for the command to start the server
-        again."""
+        """Kill the server immediately. The `coreto server` process keeps running, and waits for a command to restart
+        the server."""
         self._send(KILL)
 
     def stop(self) -> None:

@@ -1,4 +1,4 @@
-"""What `coreto up` needs once other machines can reach it: its keys, and a driver for its `Claimant`.
+"""Provides the keys and the `Claimant` driver that `coreto up` needs when it is open to other machines.
 
 The `Claimant` (see `core.take_over`) is the state machine that claims the role of first machine. Each of its *rounds*
 has these steps (docs/design/take-over.md):
@@ -40,7 +40,8 @@ class ClaimantDriver:
         self._on_survey = on_survey
         self._key = own_key(folder)
         teacher_key = own_key(folder, TEACHER_KEY_FILE)
-        # The state of a folder that is new to labs: no takeover yet (generation 1), and no address until `describe`.
+        # The default for a folder never used in a lab: generation 1 (no takeover yet), and no address until `describe`
+        # is called.
         initial_state = LabState(
             FirstMachine(cluster, host="", base_port=0, client_rate=0.0, teacher="", generation=(1, new_tie_break()))
         )
@@ -81,12 +82,12 @@ class ClaimantDriver:
         )
 
     def hurry(self) -> None:
-        """Begin the next round as soon as possible."""
+        """Start the next survey of the lab's servers as soon as possible."""
         self._claimant.hurry()
 
     def poll(self, own_addresses: Sequence[str], seeds: Sequence[str], connected: Collection[str], now: float) -> None:
-        """End the current round if its answers have arrived, or begin the next one if it is due. For the arguments, see
-        `LabServerCaller.survey` and `Claimant.on_survey`."""
+        """Process the current survey if its replies have arrived, or start the next survey if it is due. For the
+        arguments, see `LabServerCaller.survey` and `Claimant.on_survey`."""
         while self._calls and self._calls[0].done():
             self._calls.popleft().result()  # re-raises any error
         if self._survey is not None and self._survey.done():
@@ -106,10 +107,10 @@ class ClaimantDriver:
         self._zap_handler.stop()
 
     def _carry_out_effects(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
-        """Store the new state, and only then send the calls (take-over.md, T6).
+        """Save the new state before telling any server which machine to use (take-over.md, T6).
 
-        `StepDown` needs nothing here: the supervisor stops the roles when it gets the new `membership`. Unlike a call,
-        stepping down is safe even if the state cannot be stored.
+        `StepDown` needs no handling here: the supervisor stops the roles when it gets the new `membership`. Unlike
+        redirecting servers, stepping down is safe even if the state cannot be saved.
         """
         for effect in effects:
             if isinstance(effect, StoreFirstMachine):

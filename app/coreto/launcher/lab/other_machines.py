@@ -47,8 +47,8 @@ class _JournalBinding(NamedTuple):
 
 
 class OtherMachines:
-    """Starts and stops the journal port and the claimant to match the description. For each new description, call
-    `prepare` before the supervisor changes the roles, and `follow` afterwards."""
+    """Starts and stops the journal port and the `ClaimantDriver` as the cluster description changes. For each new
+    description, call `prepare` before the supervisor updates the roles, and `follow` afterwards."""
 
     def __init__(
         self,
@@ -85,7 +85,8 @@ class OtherMachines:
         if binding != self._journal_binding:
             self._close_journal()
             if binding is not None:
-                # The names of this machine's own roles, also of `resting` servers, whose votes went elsewhere.
+                # Reserve the names of all local roles, including servers that are stopped because their votes moved
+                # elsewhere.
                 reserved_names = {*role_configs(cluster), *cluster.resting}
                 journal = JoinedServers(
                     self._context, [binding.address], cluster.key, cluster.owner, reserved_names, self
@@ -98,7 +99,7 @@ class OtherMachines:
         return cluster
 
     def follow(self, cluster: ClusterDescription) -> None:
-        """Announce a description to the other machines, once the roles match it."""
+        """Announce the new cluster description to the other machines. Call this after the roles have been updated."""
         if cluster.lab is None:
             self._leave_lab()
         if self._claimant is None:
@@ -112,8 +113,8 @@ class OtherMachines:
             self._events.ready.set()
 
     def check_take_over(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Advance the claimant, and return the description with its latest `membership`, which names a successor if
-        another machine has taken over."""
+        """Poll for a takeover, and return the description with an up-to-date `membership`. If another machine has taken
+        over, it is listed as the successor."""
         if self._claimant is None or cluster.lab is None:
             return cluster
         own_addresses = list(endpoints(cluster).servers.values())
@@ -133,18 +134,18 @@ class OtherMachines:
             self.prepare(cluster)
 
     def stop(self) -> None:
-        """Stop calling and listening. Call this before the roles stop."""
+        """Stop contacting the lab's servers, and close the journal port. Call this before the roles stop."""
         if self._claimant is not None:
             self._claimant.stop_calling()
         self._is_journal_down = False
         self._close_journal()
 
     def close(self) -> None:
-        """Stop checking keys. Call this after the roles have stopped."""
+        """Stop authenticating incoming connections. Call this after the roles have stopped."""
         self._leave_lab()
 
     def _enter_lab(self, cluster: ClusterDescription) -> LabMembership:
-        """Create the claimant if necessary, update `lab.json`, and return this machine's role in the lab."""
+        """Create the `ClaimantDriver` if necessary, update `lab.json`, and return this machine's role in the lab."""
         assert cluster.data is not None
         if self._claimant is None:
             from coreto.launcher.lab.opening import ClaimantDriver  # a cluster on one computer starts faster without it
@@ -216,13 +217,13 @@ class OtherMachines:
     def _joined_changed(self, name: str) -> None:
         server = self._journal.find(name) if self._journal else None
         self._supervisor.joined_changed(name, server)
-        # A server that has left may follow another machine, so ask at once.
+        # The server may have left because another machine took over, so check immediately.
         if server is None and self._claimant is not None:
             self._claimant.hurry()
         elif server is not None and server.is_alive():
             self._send_first_machine(name)
 
     def _send_first_machine(self, name: str) -> None:
-        """Greet a joined server with the description of the lab's first machine, the one that runs the broker."""
+        """Tell a joined server which machine runs the lab's broker."""
         if self._claimant is not None:
             self._supervisor.joined[name].send_command(encode_command(self._claimant.first))

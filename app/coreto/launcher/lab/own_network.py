@@ -46,7 +46,8 @@ class OwnNetwork:
         return tuple(self._monitor.warnings.values())
 
     def poll(self, cluster: ClusterDescription, now: float) -> ClusterDescription:
-        """Record any changes on this computer, and return a description with its current address."""
+        """Record any changes on this computer, and return the cluster description updated with the current IP
+        address."""
         for event in self._monitor.poll(now):
             self._record_event(event)
             if isinstance(event, AddressChanged) and event.host not in ("", event.former):
@@ -66,10 +67,10 @@ class OwnNetwork:
         return cluster.moved(request.host)
 
     def open(self, cluster: ClusterDescription, joined: Collection[str]) -> ClusterDescription:
-        """Return the description that lets other machines in, or raise `RequestRefusedError`.
+        """Return a cluster description that accepts connections from other machines, or raise `RequestRefusedError`.
 
-        An open cluster needs its key from every server. External servers do not have it, and neither do the servers in
-        `joined`, which joined while the cluster was on loopback.
+        In an open cluster, every server must have the cluster key. External servers don't have it, and neither do the
+        servers in `joined`, which joined while the cluster was loopback-only.
         """
         if cluster.addresses.is_open:
             return cluster

@@ -44,14 +44,15 @@ REPEAT_SECONDS = 1.0
 ALONE_SECONDS = 10.0
 """After this many seconds without a confirmation, a server ends its injected faults."""
 SUSPENDED_SECONDS = 3 * REPEAT_SECONDS
-"""A longer gap between two turns means that this program was suspended."""
+"""If the event loop stalls for longer than this, assume that the process was suspended."""
 LINES_MAX = 10_000
 """Maximum queued lines; the oldest are dropped first."""
 LINES_PER_REPORT = 1_000
 MESSAGES_PER_REPORT = 300
 """Maximum message events per report; the rest are dropped."""
 CONGESTED_MESSAGES = 10
-"""The same after a report had to be repeated. The limit then doubles with each prompt confirmation."""
+"""Maximum message events per report after a report had to be resent. The limit then doubles with each timely
+confirmation."""
 READINGS_MAX = 60
 """How many readings of the remote clock to compare."""
 DRAIN_MAX = 64
@@ -187,7 +188,7 @@ class Reporting(Worker):
         return self._sent_at + REPEAT_SECONDS
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Execute commands, send a report if one is due, and detect whether the server is alone."""
+        """Execute commands, send a report if one is due, and check whether contact with `coreto up` has been lost."""
         # If this program was suspended, the missing confirmations say nothing about `coreto up`. Give it half of
         # `ALONE_SECONDS` to answer.
         if now > self._last_turn_at + SUSPENDED_SECONDS:
@@ -205,7 +206,7 @@ class Reporting(Worker):
             else:
                 self._repeat_report(now)
         if now >= self._confirmed_at + ALONE_SECONDS:
-            self._confirmed_at = now  # no confirmation: this only starts the next `ALONE_SECONDS`
+            self._confirmed_at = now  # nothing was confirmed; this only restarts the `ALONE_SECONDS` timeout
             self._end_faults()
             if not self.is_alone:
                 self.is_alone = True
@@ -240,8 +241,8 @@ class Reporting(Worker):
         self._send_report(now)
 
     def _repeat_report(self, now: float) -> None:
-        """Omit the message events. On a slow link the first copy is still in transit, and full copies would pile up
-        behind it and delay the events that explain the problem."""
+        """Resend the unconfirmed report without its message events. On a slow link the first copy is still in transit,
+        and full copies would pile up behind it, delaying the events that explain the problem."""
         if len(self._essential_lines) < len(self._report.lines):
             self._report = msgspec.structs.replace(self._report, lines=self._essential_lines)
             self._message_limit = CONGESTED_MESSAGES
@@ -253,7 +254,7 @@ class Reporting(Worker):
         send(self._socket, (msgspec.json.encode(self._report),))
 
     def _take_lines(self) -> list[msgspec.Raw]:
-        """Remove the lines for one report from the queue, and encode them with the other computer's times."""
+        """Dequeue and encode the lines for one report, converting their timestamps to the other computer's clock."""
         encoded_lines = []
         self._essential_lines = []
         for _number in range(min(len(self._lines), LINES_PER_REPORT)):
@@ -265,14 +266,15 @@ class Reporting(Worker):
         return encoded_lines
 
     def _end_faults(self) -> None:
-        """End a pause, all network faults, a slow disk and a clock drift."""
+        """Clear any injected pause, network fault, slow disk or clock drift."""
         self._on_command(RESUME)
         for command in (PutFaults(()), SlowDisk(self._server_name, 0.0), Drift(self._server_name, 0.0)):
             self._on_command(encode_command(command))
 
 
 class _ClockReading(NamedTuple):
-    """Times are in seconds. The reading with the shortest round trip is the most accurate, and sorts first."""
+    """One measurement of the remote clock, in seconds. The reading with the shortest round trip is the most accurate,
+    and sorts first."""
 
     round_trip: float
     offset: float

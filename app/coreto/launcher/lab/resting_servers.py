@@ -33,10 +33,11 @@ STATUS_TIMEOUT_MS = 250
 
 
 def resting_among(own_names: Sequence[str], founders: Collection[str], voters: Collection[str]) -> set[str]:
-    """Return the servers in `own_names` that should rest. `founders`: the cluster's initial voters.
+    """Return the servers in `own_names` that should be stopped. `founders` are the cluster's initial voters.
 
-    A founder rests if it has lost its vote, and some voter is on another machine. If all would rest, the first one
-    runs, because phones and the teacher's prompt use only this machine's servers.
+    An initial voter is stopped if it has lost its vote and at least one voter is on another machine. If that would stop
+    every local server, the first keeps running, because phones and the teacher's prompt use only this machine's
+    servers.
     """
     if set(voters) <= set(own_names):
         return set()
@@ -48,8 +49,8 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
     """Return the voters, if all these servers have a coordinator, have committed their whole log, and name the same
     voters. Otherwise return an empty set.
 
-    Nothing may be stopped before that. A server that is still copying the log reports former voters, and a coordinator
-    that removes itself must run until another one is elected.
+    No server may be stopped until these conditions hold. A server that is still copying the log reports outdated
+    voters, and a coordinator that removes itself must keep running until its successor is elected.
     """
     voter_sets: set[frozenset[str]] = set()
     for status in statuses:
@@ -59,8 +60,8 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
 
 
 class RestingServers:
-    """Tracks the voters, and returns a description with the matching `resting` servers. At startup, `read` gets the
-    voters from the files; later, `poll` asks the running servers."""
+    """Tracks the voters to decide which local servers should stay stopped (`ClusterDescription.resting`). At startup,
+    `read` gets the voters from disk; later, `poll` queries the running servers."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -72,7 +73,8 @@ class RestingServers:
         self._next_poll_at = 0.0
 
     def read(self, cluster: ClusterDescription) -> ClusterDescription:
-        """Return a description that matches the logs in its folder. Call this while no server is running."""
+        """Return the description with `resting` set according to the logs on disk. Call this while no server is
+        running."""
         if not _may_rest(cluster):
             return cluster
         assert cluster.data is not None
@@ -87,14 +89,14 @@ class RestingServers:
     def on_event(self, event: Event) -> None:
         """Record a membership change. May be called from any thread."""
         if isinstance(event, MembersChanged):
-            # A woken server that loses its vote may rest again. `poll` could miss that: the server may be promoted and
-            # removed between two polls.
+            # A manually started server may be stopped again once it loses its vote. `poll` could miss this, because the
+            # server may be promoted and removed between two polls.
             former_voters = self._proposed_voters
             self._proposed_voters = frozenset(event.voters)
             self._woken_names.difference_update(former_voters - self._proposed_voters)
 
     def poll(self, cluster: ClusterDescription, now: float, is_running: Callable[[str], bool]) -> ClusterDescription:
-        """Return a description that matches the committed voters."""
+        """Return the description with `resting` updated to match the committed voter list."""
         voters_may_have_changed = self._proposed_voters or self._had_voters_elsewhere
         if now < self._next_poll_at or not _may_rest(cluster) or not voters_may_have_changed:
             return cluster
@@ -108,7 +110,7 @@ class RestingServers:
         return _with_resting_servers(cluster, own_names, voters, self._woken_names)
 
     def wake(self, cluster: ClusterDescription, name: str) -> ClusterDescription:
-        """Return a description in which this resting server runs."""
+        """Return the description with this server removed from `resting`, so that it is started again."""
         self._woken_names.add(name)
         return replace(cluster, resting=tuple(other for other in cluster.resting if other != name))
 

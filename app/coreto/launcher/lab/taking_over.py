@@ -46,10 +46,11 @@ class TakeOverResult(NamedTuple):
 def take_over(
     context: Context, folder: DataFolder, host: str, base_port: int, key: ClusterKey, teacher: ClusterKey | None
 ) -> TakeOverResult:
-    """Store the keys and the next generation in a locked folder, and create a learner there if it has no usable server.
+    """Prepare a locked folder for a takeover: save the keys and the next generation number, and create a learner if the
+    folder has no usable server.
 
-    `host`: any machine with a server. `teacher`: the key that the user has given; without it, the folder's own is
-    tried. If this raises `ExplainedError`, the folder is unchanged.
+    `host`: any machine that runs a server. `teacher`: the teacher's key given by the user; by default, the key in the
+    folder is tried. If this raises `ExplainedError`, the folder is unchanged.
     """
     # Find the lab's servers, and check that the folder has no other cluster.
     directory = Directory()
@@ -74,7 +75,7 @@ def take_over(
                 folder=folder.path,
             )
         )
-    # Choose a generation above our own and those that the servers follow.
+    # Choose a generation higher than both our own and any that the servers report.
     former_state = read_lab_state(folder.path, discovery.cluster)
     if former_state:
         own_claim = former_state.first
@@ -100,11 +101,11 @@ def take_over(
 def gathered_votes_warning(
     voters: Mapping[str, str], folder_names: Collection[str], is_own_host: Callable[[str], bool]
 ) -> str:
-    """Return a warning if the voters in the data folder, together with other voters on this machine, are at least half
-    of all voters. Otherwise return an empty string.
+    """Return a warning if this machine would run at least half of the voters, counting those in the data folder and any
+    others here. Otherwise return an empty string.
 
-    That can happen if the machines share a home folder over the network. This machine then takes over with the lost
-    machine's data folder, and runs the voters in it besides the joined voter that it already had.
+    This can happen if the machines share a network home folder. This machine then takes over the failed machine's data
+    folder, and runs those voters in addition to its own joined voter.
 
     `voters`: their addresses, by name. `folder_names`: the servers in the data folder.
     """
@@ -151,7 +152,8 @@ def _ask_members(context: Context, live_servers: list[ListedServer], key: Cluste
 def _next_first_machine(
     survey: Survey, own_claim: FirstMachine, given_key: ClusterKey | None, folder: DataFolder
 ) -> tuple[FirstMachine, ClusterKey | None]:
-    """Return the description of the next first machine, and the teacher's key if the servers accept it."""
+    """Return the `FirstMachine` record for this takeover, along with the teacher's key if the servers accept that
+    key."""
     teacher = given_key or read_key(folder.path, TEACHER_KEY_FILE)
     if teacher and (first_machine := next_with_key(survey, sealing_key(teacher), own_claim, new_tie_break())):
         return first_machine, teacher
@@ -169,8 +171,8 @@ def _add_learner(
     used_names: set[str],
     base_port: int,
 ) -> None:
-    """Create a server whose name and rank are unused, even on the lost machine. If a server was wiped in this folder,
-    recreate it under its old name instead, so that it regains its vote (replication.md M5)."""
+    """Create a server with a name and rank that aren't used anywhere, including on the failed machine. If a server in
+    this folder was wiped, recreate it under its old name instead, so that it regains its vote (replication.md M5)."""
     assert discovery.initial_config is not None
     used_names |= {voter.name for voter in discovery.initial_config.voters} | contents.unusable.keys()
     used_ranks = {server.rank for server in live_servers}

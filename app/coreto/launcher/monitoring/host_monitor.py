@@ -97,7 +97,7 @@ class HostMonitor:
             return
         state = _disk_state(free_bytes, self._disk_state)
         event = DiskRoom(role=self._role, folder=str(self._folder), free=free_bytes, state=state)
-        self._update_warning("disk", event, is_wrong=state != "fine")  # always with the current figure
+        self._update_warning("disk", event, is_wrong=state != "fine")  # keeps the reported free space up to date
         if state != self._disk_state:
             self._disk_state = state
             yield event

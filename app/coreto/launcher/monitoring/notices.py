@@ -72,8 +72,8 @@ def notice(event: Event) -> str:
 
 
 def first_machine_notice(event: Event) -> str:
-    """Like `notice`, for the `coreto up` terminal. It also receives events from joined servers, where "this machine"
-    would be wrong, so these notices name the server instead."""
+    """Like `notice`, but for the `coreto up` terminal. That terminal also shows events from joined servers, so these
+    notices name the server instead of saying "this machine"."""
     if event.role != "server":
         return notice(event)
     match event:  # `lane` is the name of the server that has recorded the event
@@ -147,7 +147,8 @@ _DISK_NOTICES = {
 
 
 def _refused_server_notice(event: ClusterRefused) -> str:
-    """`event.name` is the role that has refused, and `event.sender` the server that was refused."""
+    """Return the notice for a rejected server. `event.sender` is that server, and `event.name` is the role that
+    rejected it."""
     if event.older:
         return _(
             "{name} refused a server that runs an older version of Coreto: start all servers with the same version "
@@ -174,8 +175,8 @@ def _refused_server_notice(event: ClusterRefused) -> str:
 
 
 def _address_notice(event: AddressChanged) -> str:
-    """`event.host` is this machine's address now, or empty if it has none. `event.followed`: whether the cluster can be
-    reached there."""
+    """Return the notice for an IP address change. `event.host` is the current address, or empty if there is none.
+    `event.followed` says whether the cluster is reachable at that address."""
     fields = {"former": event.former, "host": event.host}
     if not event.host:
         return _("This machine lost its address {former}: other machines cannot reach it at the moment.", **fields)

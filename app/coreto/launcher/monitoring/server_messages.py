@@ -1,15 +1,15 @@
-"""Creates the notices that `coreto server` shows in its terminal: when it is promoted, elected, cut off, or waiting for
+"""Creates the notices that `coreto server` prints when the server is promoted, elected, disconnected, or waiting for
 other servers.
 
-The input is the server's reply to `status`, which is read regularly. These keys matter:
+The server's `status` is polled regularly, and these keys in the reply are used:
 
     quorum              whether the server is in contact with a coordinator
     genesis, present    while a new cluster forms: how many servers it needs, and how many have connected
     lost_disks          the voters that came back without their data ("wiped")
-    has_lost_majority   whether they are too many for the cluster to go on
-    last, missing       the last index of the server's log, and how many entries it lacks
+    has_lost_majority   whether so many voters lost their data that the cluster can't continue
+    last, missing       the last index in the server's log, and the number of missing entries
     voters, role        the names of the voters, and whether this server is a "learner", which has no vote
-    coordinator, epoch  the coordinator's name (empty if none is known), and the number of its epoch
+    coordinator, epoch  the coordinator's name (empty if unknown), and its epoch number
 """
 
 from __future__ import annotations
@@ -158,7 +158,8 @@ class ServerMessages:
         """Report whether the server is a voter: on first contact, and whenever that changes."""
         is_voter = self._is_voter(status)
         was_voter = self._is_voter(former_status)
-        # A wiped server finds out only while it copies the log that it used to be a voter. Its notice then changes.
+        # A wiped server doesn't learn that it used to be a voter until it copies the log, and then needs a different
+        # notice.
         is_newly_wiped = self._is_wiped(status) and not self._is_wiped(former_status)
         if former_status and is_voter == was_voter and not is_newly_wiped:
             return []
@@ -203,7 +204,8 @@ class ServerMessages:
         return self._name in status.get("lost_disks", ())
 
     def _is_voter(self, status: Mapping[str, Any]) -> bool:
-        """The name in `voters` is not enough: a server that lost its disk has a voter's name, but is a learner."""
+        """Whether this server is a voter. Being listed in `voters` isn't enough: a server that lost its disk keeps its
+        name, but is a learner."""
         return self._name in status.get("voters", ()) and status.get("role") != "learner"
 
     def _coordinator_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:

@@ -142,7 +142,7 @@ def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progres
 
 
 def write_manifest(backup: Path, manifest: Manifest) -> None:
-    """Complete a backup whose servers have been copied."""
+    """Write `backup.json`, which marks the backup as complete. Call this after the servers have been copied."""
     write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
 
 
@@ -201,7 +201,7 @@ def read_manifest(source: Path) -> Manifest:
         raise FolderError(
             _("{file} is damaged: it lists no server. Restore another backup.", file=source / BACKUP_MANIFEST)
         )
-    if any(Path(server.folder).name != server.folder for server in manifest.servers):  # a path could lead anywhere
+    if any(Path(server.folder).name != server.folder for server in manifest.servers):  # prevents path traversal
         raise FolderError(
             _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
         )

@@ -49,7 +49,7 @@ def best_log(offline: OfflineFolder) -> tuple[FileSummary, list[str]]:
         _refuse_lab(read_contents(offline.cluster))
     refuse_minority(offline.path, servers, problems, single=offline.is_single)
     with inspected(servers[0].folder) as store:
-        if store.stream_position() != (0, 0):  # as for a joined server, whose folder has no `stream`
+        if store.stream_position() != (0, 0):  # catches joined servers, which have no `stream` folder
             raise _log_in_stream_error(offline.path)
     return servers[0], list(problems.values())
 
@@ -76,7 +76,8 @@ def _refuse_lab(contents: FolderContents) -> None:
 def erase(
     offline: OfflineFolder, best_server: FileSummary, selects: Selects, progress: Progress
 ) -> tuple[list[BootstrapRecord], int]:
-    """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
+    """Replace the cluster with a new one in which the selected messages' text is erased. Return the new servers and
+    their log length.
 
     Raise `FolderError` or `StoreError` if that fails. The old cluster is intact until the new one is complete.
     """

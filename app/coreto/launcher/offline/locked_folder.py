@@ -149,8 +149,8 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
                 servers.append(summary)
     if recoverable_error is not None and not servers:
         raise recoverable_error
-    # If the log is in a NATS stream, the last entries on a coordinator's disk may never have reached the stream. So
-    # there the best log is that of the server that has read furthest in the stream.
+    # With a NATS stream, the last entries on a coordinator's disk may never have reached the stream. So prefer the
+    # server that has read furthest in the stream.
     bookmarks = offline.cluster.bookmarks() if offline.has_stream else {}
 
     def stream_position(server: FileSummary) -> int:
@@ -205,7 +205,8 @@ def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, 
 
 
 def servers_running_error(folder: Path, machine: str) -> FolderError:
-    """`machine`: where they run, or an empty string for this machine."""
+    """Return the error for a folder whose servers are still running. `machine` is the machine that they run on, or
+    empty for this one."""
     if machine:
         template = N_("The servers in {folder} are running on the machine {machine}: stop them there first.")
         return FolderError(_(template, folder=folder, machine=machine))

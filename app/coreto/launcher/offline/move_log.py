@@ -86,8 +86,8 @@ def move_to_disk(
 
 
 def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> bool:
-    """Append to a server's log the entries that only the stream has, as the running server would do. Return False if
-    the stream is missing, or ends before the server's log."""
+    """Append the stream entries that are missing from a server's log, as the server would if it were running. Return
+    False if the stream is missing or is behind the server's log."""
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
     _sequence, index = store.stream_position()
@@ -97,7 +97,8 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
         store.persist(Persist(0, (TruncateFrom(index + 1),)))
 
     def append_message(sequence: int, batches: tuple[Batch, ...]) -> None:
-        """Check that a stream message continues the log, and store its batches with the new stream position."""
+        """Check that a stream message starts where the log ends, and store its batches along with the new stream
+        position."""
         previous_batch = store.log.last_batch()
         next_index = previous_batch.last + 1 if previous_batch else 1
         chain = previous_batch.chain if previous_batch else 0

@@ -21,7 +21,7 @@ from coreto.wire.log import Config, Voter
 
 
 def successors(source: FileSummary, *, single: bool) -> list[BootstrapRecord]:
-    """Return the servers of a new cluster that continues this log: one for each voter, or only one if `single` is
+    """Return the servers for a new cluster based on the log in `source`: one per voter, or just one if `single` is
     true."""
     if not single:
         return new_identities(len(source.config.voters))
@@ -36,8 +36,8 @@ def successors(source: FileSummary, *, single: bool) -> list[BootstrapRecord]:
 def populate(
     staging: Path, source: Path, progress: Progress, *, single: bool, count: int = 0
 ) -> tuple[list[BootstrapRecord], int]:
-    """Create the servers of a new cluster in the folder `staging`, with the log from the file `source`. Return the
-    servers, and the length of the log before the entry with the new voters.
+    """Create a new cluster's servers in the folder `staging`, using the log from the file `source`. Return the servers
+    and the log length, not counting the added entry that lists the new voters.
 
     `single`: create one server directly in `staging`, as for `coreto server`. `count`: the number of servers; 0 for as
     many as the log has voters.

@@ -30,7 +30,7 @@ from coreto.texts import _
 from coreto.wire.log import is_majority
 
 REFERENCE = "reference"
-"""Refers to the reference in `reset`. No server can have this name."""
+"""The name that selects the reference role in `reset`. No server can have this name."""
 
 
 class ResetResult(NamedTuple):
@@ -158,8 +158,8 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
 
 
 def _refuse_only_copy(offline: OfflineFolder, names_to_wipe: set[str]) -> None:
-    """Raise `FolderError` if one of these servers has read further in the NATS stream than all that remain. If the
-    stream has lost those messages since, that server has their only copy."""
+    """Raise `FolderError` if a server to be wiped has read further in the NATS stream than every remaining server. If
+    the stream has since lost those messages, that server holds the only copy."""
     sequences = {name: bookmark.stream_seq for name, bookmark in offline.cluster.bookmarks().items()}
     highest_remaining = max((sequence for name, sequence in sequences.items() if name not in names_to_wipe), default=0)
     if names_ahead := sorted(name for name in names_to_wipe if sequences.get(name, 0) > highest_remaining):

@@ -48,7 +48,7 @@ class _ServerFile(NamedTuple):
 
 
 def blank_disk(folder: DataFolder, name: str) -> None:
-    """Set the data of a stopped server aside, and leave its folder empty. Raise `OSError` if that fails."""
+    """Back up a stopped server's data, and then empty its folder. Raise `OSError` if that fails."""
     server_folder = folder.server(name)
     superseded_copies = _superseded_copies(folder.path, _read_server_file(server_folder))
     if set_aside(folder.path, [server_folder], label=name):
@@ -92,8 +92,8 @@ def how_to_restore(copy: Path | str) -> str:
 
 
 def fuller_copy_advice(data: Path, cluster: str, last_index: int) -> str:
-    """If a copy's log goes beyond `last_index`, return advice to restore the best copy. Otherwise return an empty
-    string.
+    """If a saved backup has log entries beyond `last_index`, return advice to restore the most up-to-date backup.
+    Otherwise return an empty string.
 
     `cluster`: the cluster id, or an empty string if no server knows it.
     """
@@ -137,7 +137,7 @@ def _read_server_file(folder: Path) -> _ServerFile:
 
 
 def _superseded_copies(data: Path, server: _ServerFile) -> list[Path]:
-    """Return the earlier copies of a server that may be deleted, because the server's present file has all their
+    """Return a server's earlier backups that are safe to delete, because its current file contains all their
     acknowledged messages."""
     if not server.is_voter:
         return []

@@ -1,4 +1,4 @@
-"""What a user types in a shell to start this program."""
+"""Determines the shell command that the user types to run this program."""
 
 from __future__ import annotations
 

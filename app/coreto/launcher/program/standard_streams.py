@@ -75,8 +75,8 @@ class OutputQueue:
         self._thread = ThreadGroup(self._thread_failed)
 
     def offer(self, data: bytes) -> None:
-        """Queue the data without waiting. If the queue is full, skip and count its lines, and those of all later calls
-        until the queue is empty again."""
+        """Queue the data without blocking. Once the queue is full, lines are dropped and counted until it has
+        drained."""
         with self._changed:
             if self._skipped_lines or self._queued_bytes >= QUEUE_BYTES_MAX:
                 self._skipped_lines += data.count(b"\n")
@@ -158,7 +158,7 @@ class OutputQueue:
                     time.sleep(RETRY_SECONDS)  # the non-blocking file is full and accepted nothing
             self._error = None
         except OSError as error:
-            self._error = None if self._is_terminal else error  # a closed window is a normal end
+            self._error = None if self._is_terminal else error  # closing the terminal isn't an error
         if chunk.written is not None:
             chunk.written.set()
         elif self._error is not None and not self._has_reported_error:
@@ -247,7 +247,7 @@ class _TextOutput(io.TextIOWrapper):
 
 
 def without_waiting(stream: TextIO) -> TextIO:
-    """Return a stream to the same output, which skips and counts lines instead of waiting for a reader."""
+    """Return a non-blocking stream to the same output. If the reader falls behind, lines are dropped and counted."""
     return stream.without_waiting if isinstance(stream, _TextOutput) else stream
 
 

@@ -48,8 +48,8 @@ def check() -> None:
 
 
 def calling(callback: Callable[[], object]) -> AbstractContextManager[None]:
-    """Within the block, call `callback` on each shutdown request, and immediately if there has already been one. It may
-    run in a signal handler, so it must not take locks."""
+    """While the block runs, call `callback` on each shutdown request, and immediately if shutdown was already
+    requested. The callback may run in a signal handler, so it must not take locks."""
     return TOKEN.calling(callback)
 
 
@@ -73,10 +73,11 @@ def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
 
 
 def unless_stopped(name: str, work: Callable[[], Result], seconds: float = math.inf) -> Result:
-    """Return the result of a call that may block, or raise `StopRequested`, or `TimeoutError` after `seconds`.
+    """Run a blocking call and return its result. Raise `StopRequested` on a shutdown request, or `TimeoutError` after
+    `seconds`.
 
-    `work` runs in a new thread called `name`. After a stop or a timeout, that thread is left running, and may be cut
-    off when the program exits. So `work` must not change anything.
+    `work` runs in a new thread called `name`. After a shutdown request or a timeout, the thread is abandoned and may be
+    killed at exit, so `work` must have no side effects.
     """
     # Imported late: the signal handlers are installed only after this module has loaded, so it must load quickly.
     from coreto.net.threads import ThreadGroup

@@ -117,7 +117,7 @@ class ParentPipes:
 
 
 def _resume_when_parent_exits() -> None:
-    """Make the system resume this process if it is paused when its parent exits."""
+    """Ask the OS to send this process SIGCONT when its parent exits, in case it is paused at the time."""
     if sys.platform == "linux":
         import ctypes
 
@@ -179,8 +179,8 @@ class Child:
         return wait_for_event(self._ready, seconds, *tokens) and self.is_alive() and not self.reason
 
     def send_command(self, message: bytes) -> None:
-        """Send a command to the process. Do nothing if it has exited. A `Mark` for a process that we have suspended is
-        not sent, but confirmed by `_confirm_pause`."""
+        """Send a command to the process, unless it has exited. If we have suspended the process, a `Mark` isn't sent;
+        `_confirm_pause` confirms it instead."""
         if self._is_suspended and isinstance(command := decode_command(message), Mark):
             self._reader.start(f"pause-{self.name}", partial(self._confirm_pause, command.number))
         else:
@@ -227,8 +227,7 @@ class Child:
         self._process.end_input()
 
     def join(self, seconds: float = STOP_SECONDS) -> bool:
-        """Wait until the process has exited. Kill it if that takes more than `seconds`, so the result is always
-        True."""
+        """Wait for the process to exit, killing it after `seconds` if necessary. Always returns True."""
         self._process.wait(seconds)
         self._reader.close(None)
         self.stop()  # the process is gone; this only closes our end of its input
@@ -263,5 +262,5 @@ class Child:
 
 
 def report_start_error(error: Exception) -> None:
-    """Tell the parent why a role didn't start. A database error counts as a halt."""
+    """Tell the parent why a role failed to start. A database error is reported as if the role had halted itself."""
     ParentPipes().report(ChildEnded(str(error), isinstance(error, StoreError)))

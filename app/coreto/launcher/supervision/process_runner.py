@@ -19,14 +19,14 @@ START_SECONDS = 90.0
 
 
 class ProcessRunner:
-    """A `Runner`; that protocol documents the methods.
+    """Implements `Runner` with child processes; see that protocol for the methods.
 
-    A child reads its configuration from its first line of input, because it contains keys that other users could see on
-    a command line.
+    A child reads its configuration from the first line of stdin. The configuration contains keys, which other users
+    could see if it were passed on the command line.
     """
 
     def __init__(self, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
-        """`tokens` cancel every wait for a role."""
+        """Cancelling any of the `tokens` interrupts waits for a role."""
         self._tokens = tokens
         self._reports = reports
         self.roles: dict[str, Child] = {}

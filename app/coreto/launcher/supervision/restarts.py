@@ -1,4 +1,4 @@
-"""Limits how often something that crashes is restarted."""
+"""Limits how often a crashed role or thread is restarted."""
 
 from __future__ import annotations
 

@@ -51,7 +51,8 @@ def build_role(config: RoleConfig, context: Context, hooks: RoleHooks) -> Worker
 
 
 def _construct(config: RoleConfig, context: Context, sink: Sink) -> Worker:
-    """The imports are in the branches, so that a process with one role does not load all the others."""
+    """Instantiate the role. Each branch does its own import, so that a single-role process doesn't load the other
+    roles."""
     match config:
         case ReferenceConfig():
             shared = Shared(context, Catalogue(config.language), sink, config.settings)

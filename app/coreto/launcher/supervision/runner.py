@@ -49,12 +49,12 @@ class RoleExit(NamedTuple):
 
 
 class Runner(Protocol):
-    """Starts and stops roles, and knows the latest run of each."""
+    """Starts and stops roles, and tracks each role's most recent thread or process."""
 
     @property
     def roles(self) -> Mapping[str, ControlledRole]:
-        """The latest run of each role, by name. This is always the same object, so a caller that keeps it sees later
-        changes."""
+        """Each role's most recent thread or process, by name. The same mapping is returned every time, so a caller that
+        keeps it sees later changes."""
 
     def check_capacity(self, servers: int) -> None:
         """Raise `StartError` if the system can't support this many servers."""

@@ -51,9 +51,12 @@ class ChildProcess:
         inherited: Sequence[int] = (),
         is_apart: bool = True,
     ) -> None:
-        """`before` is a command that starts the child, such as `unshare`. `errors` receives its standard error.
-        `inherited` are file descriptors that it may use. `is_apart`: whether to detach the child from the terminal's
-        signals. Pass False for a child that does not watch its input, so that Ctrl-C or a closed terminal ends it."""
+        """`before`: a command prefix, such as `unshare`. `errors`: where the child's standard error goes. `inherited`:
+        file descriptors to pass to the child.
+
+        `is_apart`: whether to detach the child from the terminal's signals. Pass False for a child that doesn't watch
+        its input, so that Ctrl-C or closing the terminal still stops it.
+        """
         # Raise `MovedError` if the program has been moved since it started.
         require_unmoved()
         command, environment = _without_redirector(program())
@@ -84,7 +87,8 @@ class ChildProcess:
             write_line(self._input, data)
 
     def receive(self, seconds: float | None = None) -> bytes:
-        """Return the next line, or `b""` if the child has ended. A child that needs more than `seconds` is killed."""
+        """Return the next line, or `b""` if the child has exited. Kill the child if no line arrives within
+        `seconds`."""
         if seconds is None:
             return self._output.readline()
         with ThreadGroup() as timer:
@@ -98,7 +102,8 @@ class ChildProcess:
         self._process.wait()
 
     def finish(self, seconds: float) -> Finished | None:
-        """Wait for a child that needs no input to exit. Return None if it was killed after `seconds`."""
+        """Wait for the child to exit, without sending it any input. If it takes longer than `seconds`, kill it and
+        return None."""
         with self._process:
             try:
                 output, errors = self._process.communicate(timeout=seconds)
@@ -115,11 +120,13 @@ class ChildProcess:
         suspend(self._process)
 
     def stands_still(self) -> bool:
-        """Whether the child is suspended or has ended. Unlike `is_suspended`, True where the system cannot tell."""
+        """Whether the child is suspended or has exited. Unlike `is_suspended`, this returns True on platforms that
+        can't report the state."""
         return stands_still(self._process)
 
     def is_suspended(self) -> bool:
-        """Whether a signal such as SIGSTOP has suspended the child; False where the system cannot tell."""
+        """Whether a signal such as SIGSTOP has suspended the child. Returns False on platforms that can't report
+        this."""
         if sys.platform == "win32" or not hasattr(os, "waitid"):
             return False
         try:
@@ -200,7 +207,8 @@ def suspend(process: subprocess.Popen[bytes]) -> None:
 
 
 def stands_still(process: subprocess.Popen[bytes]) -> bool:
-    """Whether a child that was sent SIGSTOP is suspended or has ended. True where the system cannot tell."""
+    """Whether a child that was sent SIGSTOP is now suspended or has exited. Returns True on platforms that can't report
+    this."""
     if sys.platform == "win32" or not hasattr(os, "waitid"):  # also macOS before Python 3.13
         return True
     options = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT  # WNOWAIT leaves the exit status for `Popen`
@@ -223,7 +231,7 @@ def program() -> list[str]:
 
 
 def _without_redirector(command: list[str]) -> tuple[list[str], dict[str, str] | None]:
-    """Return a command, and its environment, whose process is the interpreter itself.
+    """Return a command and an environment that launch the real Python interpreter directly.
 
     In a virtual environment on Windows, `python.exe` is a *redirector* that only starts the real interpreter. We would
     get the redirector's process id, and could neither kill the interpreter nor share a socket with it.

@@ -49,7 +49,7 @@ STOPS_MAX = 64
 
 
 class SupervisorSnapshot(NamedTuple):
-    """A frozen copy of what other threads need to know."""
+    """An immutable copy of the supervisor's state, for other threads to read."""
 
     faults: FaultsInForce
     joined: frozenset[str]
@@ -77,7 +77,7 @@ class Supervisor:
         self.joined: dict[str, JoinedServerHandle] = {}
         """The servers that were started with `coreto server`, and report here."""
         self.down_for_good: set[str] = set()
-        """The roles that a restart would not help. The user has been told why."""
+        """The roles that stay down because restarting them wouldn't help. The user has been told why."""
         self._ended_names: set[str] = set()
         """The servers that the journal shows as halted, or as joined and killed. If such a server reports again,
         perhaps because somebody restarted it on its own machine, the journal gets a `RoleStarted`."""
@@ -151,7 +151,7 @@ class Supervisor:
         reapply the previous description."""
         old_configs = self._configs
         new_configs = role_configs(description)
-        # A role that is new or gone has no entry here. A role that needs a restart has None.
+        # Added and removed roles have no entry here. Roles that need a restart map to None.
         commands_by_role = {
             name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs
         }
@@ -252,8 +252,8 @@ class Supervisor:
                 self._finish_start(name)
 
     def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
-        """Record a role's exit in the journal. `cause` comes from `FaultInjector.classify_exit`, where `cut` means that
-        an active fault ended the role."""
+        """Record a role's exit in the journal. `cause` comes from `FaultInjector.classify_exit`; the value `cut` means
+        that a deferred fault, such as `/kill --at`, killed the role."""
         # "given up" means that the role was already considered down, as after a failed start. An exit has a
         # `final_message` if a restart wouldn't help.
         if cause in ("killed", "cut"):
@@ -295,12 +295,12 @@ class Supervisor:
         self._events.note(RoleStarted(role="cluster", name=name))
 
     def _stays_down(self, name: str) -> bool:
-        """Whether a role was killed or is down, so that a new description must not start it."""
+        """Whether a role was killed or is down, and so must not be started when the cluster is reconfigured."""
         return name in self.runner.roles and self.injector.state(name) not in ("running", "paused")
 
     def _start_together(self, names: Sequence[str]) -> None:
-        """Start roles with new configurations, and pause those that were paused. If one fails, raise its error when the
-        others are ready."""
+        """Start roles with their new configurations, and pause any that were paused before. If one fails, wait for the
+        others to be ready before raising its error."""
         paused_names = {name for name in names if self.injector.state(name) == "paused"}
         for name in names:
             self._begin(name, set(names) - paused_names)
@@ -320,8 +320,8 @@ class Supervisor:
         self._finish_start(name)
 
     def _begin(self, name: str, starting_names: Collection[str] = ()) -> None:
-        """Start a role without waiting; `_finish_start` waits. `starting_names`: the roles that start together with
-        it."""
+        """Start a role without waiting for it to be ready (see `_finish_start`). `starting_names` lists the roles that
+        are starting at the same time."""
         self.down_for_good.discard(name)
         # "External" here only means that `runner` does not start it: a joined server, or a NATS server.
         external_server = self.joined.get(name) or self._nats.get(name)
@@ -361,7 +361,7 @@ class Supervisor:
         return "proxy" in self._configs and self.injector.state("proxy") in ("killed", "down")
 
     def _send_first_machine(self, name: str) -> None:
-        """In a cluster on several machines, tell a server which of them runs the broker."""
+        """In a multi-machine cluster, tell a server which machine runs the broker."""
         if self.description.lab and isinstance(self._configs.get(name), ServerConfig):
             self.runner.roles[name].send_command(encode_command(self.description.lab.follow_command))
 

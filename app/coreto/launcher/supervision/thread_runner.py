@@ -22,11 +22,11 @@ FILES_BASE, FILES_PER_SERVER = 80, 13
 
 
 class ThreadRunner:
-    """A `Runner`; that protocol documents the methods. The roles share a ZeroMQ context, and a `TurnLock` that runs
-    them one at a time to reduce context switches."""
+    """Implements `Runner` with threads; see that protocol for the methods. The roles share a ZeroMQ context, and a
+    `TurnLock` that runs them one at a time to reduce context switches."""
 
     def __init__(self, context: Context, reports: RoleReports, tokens: tuple[CancelToken, ...] = ()) -> None:
-        """`tokens` cancel every wait for a role."""
+        """Cancelling any of the `tokens` interrupts waits for a role."""
         self._tokens = tokens
         self._context = context
         self._reports = reports
@@ -34,8 +34,8 @@ class ThreadRunner:
         self.roles: dict[str, Worker] = {}
 
     def check_capacity(self, servers: int) -> None:
-        # ZeroMQ aborts the process when it reaches the limit on open files. The square is there because each server
-        # has a socket for each of the others. `is_reserved` checks whether that many files come too close to the limit.
+        # ZeroMQ aborts the process when it reaches the open file limit. The count is quadratic because each server has
+        # a socket for every other server. `is_reserved` checks whether the total is too close to the limit.
         if is_reserved(FILES_BASE + FILES_PER_SERVER * servers + servers**2):
             raise StartError(
                 _(
@@ -58,7 +58,7 @@ class ThreadRunner:
         has_run = name in self.roles
         self.roles[name] = build_role(config, self._context, hooks)
         self.roles[name].turn_taker.shared_lock = self._turn_lock
-        if has_run:  # free the memory of the run that was just replaced
+        if has_run:  # free the memory of the role's previous instance
             collect_ended_roles()
         self.roles[name].begin()
 

@@ -1,7 +1,7 @@
 """Handles commands typed in the web chat, using the prompt's parser.
 
-The browser carries out a chat command itself, with the same requests as its buttons. If it does not implement a
-command, it sends a chat command to `/chat/command`, and any other to `/run`.
+The browser carries out a chat command itself, with the same requests as its buttons. Chat commands that the browser
+does not implement go to `/chat/command`, and all non-chat commands go to `/run`.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ JsonObject = dict[str, Any]
 
 
 class ChatRequest(msgspec.Struct, kw_only=True):
-    """The fields of every request."""
+    """The base class of web chat requests, with the language, the user and the name code."""
 
     lang: Language
     user: str = ""
@@ -91,7 +91,7 @@ def _refuse_stray_code(text: str, own_code: str) -> None:
 
 
 class ClaimRequest(ChatRequest):
-    """Ask the teacher for the protected name `user`, which would get `name_code`."""
+    """Ask the teacher for the protected name `user`. If the teacher agrees, `name_code` becomes its code."""
 
 
 def claim_name(tab: TabSession, request: ClaimRequest) -> JsonObject:
@@ -184,7 +184,8 @@ def send_message(tab: TabSession, request: SendRequest) -> JsonObject:
 
 
 class MarkRequest(ChatRequest):
-    """Store how far the user has read a conversation, or that they joined or left it. No `place` means all."""
+    """Store how far the user has read a conversation, or that they joined or left it. Without `place`, this applies to
+    all conversations."""
 
     place: str = ""
     read: Index = 0
@@ -265,7 +266,7 @@ def list_readings(tab: TabSession, request: ReadingsRequest) -> JsonObject:
 
 
 class ModerationRequest(ChatRequest):
-    """A moderation action (see `wire.services.Moderate`), which takes the user `whom` or a number."""
+    """A moderation action (see `wire.services.Moderate`). Its argument is either a user (`whom`) or a number."""
 
     action: str
     whom: str = ""

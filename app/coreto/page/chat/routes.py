@@ -37,13 +37,13 @@ RequestType = TypeVar("RequestType", bound=ChatRequest)
 
 
 class CommandRequest(ChatRequest):
-    """A line that begins with a slash."""
+    """A request with a slash command that was typed in the web chat."""
 
     line: str
 
 
 class MessagePathRequest(ChatRequest):
-    """A request for the path of the message at a log index."""
+    """A request to trace how the message at a given log index was stored."""
 
     index: Index
 

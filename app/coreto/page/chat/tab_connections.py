@@ -63,7 +63,7 @@ def message_data(message: Publication | Received, reader: str) -> dict[str, Any]
 
 
 class TabSession:
-    """One browser tab. The `write` queue uses `chat`, and the `read` queue uses `chat.background`."""
+    """One browser tab's chat connection. The `write` queue uses `chat`, and the `read` queue uses `chat.background`."""
 
     def __init__(self, chat: NetworkChat) -> None:
         self.chat = chat

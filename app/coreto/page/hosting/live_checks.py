@@ -6,8 +6,8 @@ An event that arrives during a check may make its result stale:
 2. s3 is killed, and the web interface shows that event.
 3. The check ends, and its result would show s3 alive again.
 
-So such a check is abandoned, and another begins. A constant stream of events would leave the web interface without any
-result, which `ABANDON_SECONDS_MAX` prevents.
+So such a check is abandoned, and another begins. `ABANDON_SECONDS_MAX` limits how long this can go on, so the web
+interface gets results even during a constant stream of events.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ ABANDON_SECONDS_MAX = 2.5
 
 
 class LiveChecks:
-    """One thread calls `check`; any other may call `on_change`."""
+    """Runs health checks, and abandons any that a new event makes stale. One thread calls `check`; any other may call
+    `on_change`."""
 
     def __init__(self, control: ControlClient, feed: Feed) -> None:
         self._control = control

@@ -108,7 +108,7 @@ class FitRequest(msgspec.Struct):
 
 
 class Vote(msgspec.Struct):
-    """A prediction. A later one by the same voter replaces it."""
+    """A student's prediction for a lesson card. A later vote by the same voter replaces it."""
 
     round: str
     """The `round` of the poll that the phone shows, so that a late vote does not count for the next card."""

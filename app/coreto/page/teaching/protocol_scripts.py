@@ -39,7 +39,7 @@ NICENESS = 10
 
 
 class ScriptRequest(msgspec.Struct, frozen=True):
-    """A request from a browser."""
+    """A browser's request to list the protocol scripts, or to play moves in a script or puzzle."""
 
     lang: Literal["pt", "en"]
     lesson: str = ""

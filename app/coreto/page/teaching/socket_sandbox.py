@@ -25,7 +25,8 @@ class ExperimentRequest(msgspec.Struct, frozen=True):
 
 
 class SocketSandbox(ServerPart):
-    """Runs one experiment at a time for the teacher, and one for viewers, so that viewers cannot delay a card."""
+    """Runs one experiment at a time for the teacher, and one for viewers, so that viewers cannot hold up the teacher's
+    lesson."""
 
     def __init__(self) -> None:
         self._locks = {"teach": asyncio.Lock(), "watch": asyncio.Lock()}

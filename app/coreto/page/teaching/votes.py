@@ -1,9 +1,9 @@
 """The votes of a class on one card, and the votes of a whole lesson as a table.
 
-A voter is a random name chosen by the browser, so one computer can invent many. It cannot choose its address, but a
-whole class may share one, so votes are capped per address. When a card is full, the address with the most votes gives
-up a slot to one with fewer. The teacher sees the highest number of votes from a single address, and can choose to count
-one vote per address.
+A voter is a random name chosen by the browser, so one computer can invent many. A computer cannot choose its IP
+address, but a whole class may share one, so each address gets a limited number of votes. When a card reaches its vote
+limit, the address with the most votes gives up a slot to one with fewer. The teacher sees the highest number of votes
+from a single address, and can choose to count one vote per address.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class _Vote(NamedTuple):
 
 
 class Votes:
-    """The votes on one card."""
+    """The students' votes on one lesson card."""
 
     def __init__(self) -> None:
         self._votes: dict[str, _Vote] = {}

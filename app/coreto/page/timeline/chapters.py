@@ -41,7 +41,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class Recording(msgspec.Struct, frozen=True):
-    """The description of a journal shown in the web interface."""
+    """The title, chapters and frame count of a journal shown in the web interface."""
 
     title: str
     chapters: list[Chapter]

@@ -37,7 +37,7 @@ class Story(msgspec.Struct, frozen=True):
 
 
 class ElectionExplanations:
-    """Collects state events, and returns the stories that they have changed."""
+    """Collects state events, and returns the election explanations that have changed as a result."""
 
     def __init__(self) -> None:
         self._events: list[Event] = []

@@ -44,7 +44,7 @@ _FATES: dict[Writes, Fate] = {
 
 
 class MeasuredRole(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A server, or another program."""
+    """The state of one server or other program, as found by a health check."""
 
     state: VoterState
     membership: Membership = ""
@@ -64,7 +64,8 @@ class MeasuredRole(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Measurement(msgspec.Struct, frozen=True):
-    """The result of one check. `core.health.state` documents the fields that the two have in common."""
+    """A health check's result in the web interface's format. See `core.health.state` for the fields shared with
+    `ClusterState`."""
 
     time: float
     """When the check began, in Unix seconds."""

@@ -35,7 +35,7 @@ def first_message_time(events: Sequence[Event]) -> float:
 
 
 class Replay:
-    """The frames of a journal that was `retimed`, and its description."""
+    """Builds the frames and the description of a finished journal, whose events must have passed through `retimed`."""
 
     def __init__(self, events: Sequence[Event], title: str) -> None:
         self._blocks: list[bytes] = []

@@ -30,7 +30,7 @@ REBUILT_MAX = 5
 
 
 class ServerStates:
-    """Collects the snapshots for the next frame."""
+    """Collects the servers' log and timer reports for the next frame."""
 
     def __init__(self, *, repeats: bool) -> None:
         self._next_repeat = 0.0 if repeats else math.inf

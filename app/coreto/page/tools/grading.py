@@ -1,4 +1,4 @@
-"""Serves the grading page, where a teacher decides the results that a class check left open.
+"""Serves the grading page, where a teacher decides the results that the checker could not determine for a class.
 
 It listens on loopback only, behind the same request filter as a cluster's web interface. Only the empty page and its
 script and style sheet are served without the key.
@@ -41,7 +41,8 @@ class DecisionRequest(msgspec.Struct):
 
 
 class CorrectionRequest(msgspec.Struct):
-    """A request to correct what a row of a group's reading means. Without a meaning, it undoes the correction."""
+    """A request to correct one row in the table of message purposes inferred for a group. Without `meaning`, it undoes
+    the correction."""
 
     group: str
     row: str

@@ -1,7 +1,8 @@
 """The HTML of the grading page: a class's reports, with a form on each verdict.
 
 The *head* is the bar at the top of the page. A verdict has `checked`, the checker's own result, only after the teacher
-has decided it. A row of the reading has the `basis` "group" or "teacher" if one of them has corrected it.
+has decided it. In the table of inferred message purposes (the *reading*), a corrected row's `basis` says who corrected
+it: "group" or "teacher".
 
 An element with `data-part` is replaced when a decision changes it. Other elements are left alone, which preserves any
 text being typed.

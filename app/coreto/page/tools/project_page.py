@@ -26,9 +26,11 @@ from coreto.texts import ExplainedError, _, speaking
 
 
 class ProjectPage(TappedDetails):
-    """Serves the web interface on loopback from construction until `stop`, and executes its fault keys.
+    """Serves the web interface on loopback from construction until `stop`, and runs the commands from its fault
+    buttons.
 
-    It is also one of its own server's parts: it adds the tapped details to the streams, and the route for the export.
+    It also acts as a `ServerPart`: it streams decoded messages and log lines to browsers, and provides the export
+    route.
     """
 
     def __init__(self, project: TappedProject, export: Callable[[], str], report_error: Callable[[str], None]) -> None:
@@ -64,7 +66,7 @@ class ProjectPage(TappedDetails):
 
 
 class _FaultKeys:
-    """Stands in for the per-tab prompts of a cluster's web interface."""
+    """Runs the commands from the fault buttons. It replaces the per-tab prompts that a cluster's web interface has."""
 
     def __init__(self, project: TappedProject) -> None:
         self._project = project

@@ -40,7 +40,8 @@ class ShareRequest(msgspec.Struct):
 
 
 class OpenRequest(msgspec.Struct):
-    """A request to choose an address, or to let terminals and servers in; see `OpenToNetwork` in `launcher.admin`."""
+    """A request to choose the network address, or to let terminals and servers on other computers connect. See
+    `OpenToNetwork` in `launcher.admin`."""
 
     lang: Language
     host: str = ""

@@ -41,7 +41,8 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class RequestFilter:
-    """Applies the guards, and translates between HTTP and the routes."""
+    """Checks each HTTP request's host, origin and key, passes it to its route, and converts the result to an HTTP
+    response."""
 
     def __init__(
         self,

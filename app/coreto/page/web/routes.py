@@ -1,4 +1,5 @@
-"""The building blocks of a web server part: routes and stream updates. Parts know nothing about HTTP."""
+"""The types that a web server component (`ServerPart`) uses to define routes and stream updates, independently of
+HTTP."""
 
 from __future__ import annotations
 
@@ -35,7 +36,7 @@ class Content(NamedTuple):
 
 
 class RouteCall(msgspec.Struct, frozen=True):
-    """A request that has passed the guards."""
+    """A request that has passed the access checks, as a route's handler receives it."""
 
     access_level: AccessLevel
     """The access level of its key; `chat` on a route that needs no key."""
@@ -82,7 +83,7 @@ class Route(NamedTuple):
 
 
 class ServerPart:
-    """A part of the server, such as the chat or the votes."""
+    """A web server component that provides one feature, such as the chat or voting."""
 
     def routes(self) -> Iterable[Route]:
         return ()

@@ -84,7 +84,7 @@ class Prompts(Protocol):
 
 
 class PageServer:
-    """Serves the web interface for one cluster, or of one recorded journal. For a journal, `prompts` is None."""
+    """Serves the web interface for a cluster or a recorded journal. For a journal, `prompts` is None."""
 
     def __init__(
         self,

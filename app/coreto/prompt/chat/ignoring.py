@@ -19,7 +19,7 @@ Row = TypeVar("Row", bound=HistoryRow)
 
 @dataclass(frozen=True)
 class Scan(Generic[Row]):
-    """The latest messages, the oldest first: all that were read, and those to show."""
+    """The result of filtering out ignored users: all scanned messages and the visible ones, both oldest first."""
 
     scanned: Sequence[Row]
     visible: Sequence[Row]

@@ -29,7 +29,7 @@ from coreto.wire.names import mentions
 
 
 class ReceivingSession(Protocol):
-    """The part of a prompt's state that arrivals read and change; `ChatSession` explains each member."""
+    """The session state that `Arrivals` reads and updates. `ChatSession` documents each member."""
 
     chat: ChatConnection
     user: str

@@ -28,7 +28,7 @@ MessageKey = tuple[str, int]
 
 
 class Origin(Enum):
-    """What a prompt knows about an arriving message from its own user."""
+    """Whether an incoming message by the current user was sent from this prompt, and whether it was already shown."""
 
     THIS_PROMPT = auto()
     ALREADY_SHOWN = auto()

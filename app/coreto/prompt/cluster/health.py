@@ -57,7 +57,7 @@ class Verdict(msgspec.Struct, frozen=True):
 
 
 class Health(msgspec.Struct, frozen=True):
-    """The result of a health check."""
+    """A health check's result for display: the verdict, the list of problems, and the rows of the server table."""
 
     coordinator: str
     epoch: int | None

@@ -1,8 +1,8 @@
 """Describes the measured cluster state (`core.health`) in words, without drawing any conclusions of its own.
 
-`view_of` returns a `ClusterView`: the state together with its sentences. `core.health.state` explains the values of
-`service` and `writes`. The supervisor's report (`FaultsInForce`) only selects the advice: for example, a prompt without
-a supervisor cannot use /restart.
+`view_of` returns a `ClusterView`: the state together with its user-facing descriptions. `core.health.state` explains
+the values of `service` and `writes`. The supervisor's report (`FaultsInForce`) only selects the advice: for example, a
+prompt without a supervisor cannot use /restart.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _LINK_WARNINGS = {
 
 
 class ClusterView(msgspec.Struct, frozen=True):
-    """The latest state of the cluster, with its sentences."""
+    """The latest state of the cluster, with user-facing descriptions."""
 
     state: ClusterState = ClusterState()
     problem: str = ""

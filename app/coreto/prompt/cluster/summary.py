@@ -1,4 +1,5 @@
-"""Summarises in one line whether the chat works, and by what margin. `/status` and the web interface begin with this.
+"""Summarises whether the chat works, and how many more failures it can survive. `/status` and the web interface show
+this summary first.
 
 The *line* is a sentence such as "The chat works: 2 of 3 servers are a majority." The *margin* follows it: "One more
 failure stops it." `core.health.state` explains the fields from which both are chosen.

@@ -37,7 +37,7 @@ restarted meanwhile."""
 
 
 class ClusterWatcher:
-    """Checks the cluster. Thread-safe."""
+    """Runs health checks, and keeps the latest cluster state. Thread-safe."""
 
     def __init__(self, chat: ChatConnection, on_change: Callable[[ClusterView, ClusterView, bool], None]) -> None:
         """`on_change` gets the former view, the new one, and whether a command has just reported the change."""

@@ -1,7 +1,7 @@
 """Cluster commands: servers, members, clocks, and their history.
 
 A *survey* asks every live server for its status. `session.control` is the connection to `coreto up`, and None at a
-prompt on another machine. Their tables and messages are built in `prompt.cluster`.
+prompt on another machine. The commands' tables and messages are built in `prompt.cluster`.
 """
 
 from __future__ import annotations

@@ -110,7 +110,7 @@ _USAGE_WORD = re.compile(r"\[([^\]]+)\]|\(([^)]+)\)|(\S+)")
 
 
 class Argument(msgspec.Struct, frozen=True):
-    """One argument; `rest`: whether it takes the rest of the line, including spaces."""
+    """One argument of a command. If `rest` is true, it takes the rest of the line, including spaces."""
 
     name: str
     kind: Kind

@@ -20,8 +20,8 @@ BARE_LETTERS_MIN = 2
 
 
 class Suggestion(msgspec.Struct, frozen=True):
-    """`insert`: the suggested text. `replaces`: the number of characters before the cursor that it replaces. `note`: an
-    explanation."""
+    """A completion candidate. `insert` is the suggested text, `replaces` is the number of characters before the cursor
+    to replace, and `note` is an explanation."""
 
     insert: str
     replaces: int

@@ -1,7 +1,7 @@
-"""Holds text back while the user may be wrong about which conversation is open.
+"""Asks for confirmation before sending a message that may be going to the wrong conversation.
 
-The doubt begins when an attempt to address somebody fails, and lasts until the user confirms a message or opens a
-conversation. `chat/input.js` applies the same rule in the browser. Scripts are never asked.
+After a failed attempt to address somebody, such as a mistyped /join, the prompt keeps asking until the user confirms a
+message or opens a conversation. `chat/input.js` applies the same rule in the browser. Scripts are never asked.
 """
 
 from __future__ import annotations

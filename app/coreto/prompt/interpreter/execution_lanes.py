@@ -47,7 +47,8 @@ Outcome = TypeVar("Outcome")
 
 class PendingLine:
     """An unfinished line in a queue. It counts as stuck from the monotonic time `until`, which is infinite until the
-    line begins. A line in `here` becomes stuck only by being handed over."""
+    line begins. A line in `here` becomes stuck only if it is a fault that the supervisor has accepted, but a role has
+    not yet confirmed."""
 
     future: Future[Any]
 
@@ -72,7 +73,7 @@ class PendingLine:
 
 
 class Lanes:
-    """The queues of one prompt; every method may be called from any thread."""
+    """Executes one prompt's lines in four queues, each with its own thread. Thread-safe."""
 
     def __init__(self, max_wait: float = WAITING_SECONDS, on_overtake: Callable[[], None] = lambda: None) -> None:
         """`max_wait`: the seconds after which a line that needs the servers counts as stuck. `on_overtake` is called

@@ -24,7 +24,7 @@ QUOTED_MAX = 30
 
 
 class Decision(NamedTuple):
-    """What to do with one input."""
+    """The outcome of one input: lines to execute, a notice to show, or text to put back in the editor."""
 
     lines: tuple[str, ...] = ()
     notice: str = ""
@@ -33,7 +33,8 @@ class Decision(NamedTuple):
 
 
 class InputGate:
-    """Applies the rule of `pasted_input` at one prompt. While `question` is set, the next input is its answer."""
+    """Decides whether pasted text is a message or a list of commands (see `pasted_input`). While `question` is set, the
+    next input is treated as the answer."""
 
     def __init__(self, session: ChatSession) -> None:
         self._session = session
@@ -112,7 +113,8 @@ class InputGate:
 
 
 class Batch:
-    """Executes the lines of one input. If `/join @prof` fails, the lines after it must not go to the open channel."""
+    """Executes the lines of one input in order. After a command such as `/join @prof` fails, it rejects later messages,
+    which could go to the wrong conversation."""
 
     def __init__(self, session: ChatSession) -> None:
         self._session = session

@@ -2,7 +2,8 @@
 
 `/message Bia Souza oi` may be for Bia or for Bia Souza. Each such meaning is a *reading* (see `spaced_names`).
 
-A script cannot answer, and must not change its meaning when somebody new logs in. So its names end at the first space.
+A script cannot answer, and must not change its meaning when somebody new logs in. In scripts, an unquoted name
+therefore ends at the first space.
 """
 
 from __future__ import annotations

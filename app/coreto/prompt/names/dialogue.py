@@ -59,7 +59,8 @@ class DirectMessage(NamedTuple):
 
 
 class NameDialogue:
-    """What the prompt has asked, and how it will read the next line. The functions of `protection` change this."""
+    """The prompt's pending question about a protected name, which determines how the next line is read. The functions
+    in `protection` update it."""
 
     def __init__(self) -> None:
         self.is_with_person = False
@@ -110,4 +111,4 @@ class NameDialogue:
 
 
 class CodeError(ChatError):
-    """Raised for a line that must not be repeated on the screen."""
+    """Raised for a line that may contain a name code, and so must not be echoed."""

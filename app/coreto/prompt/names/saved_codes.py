@@ -26,14 +26,14 @@ _NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "ceph", "lustre", "9p", "v
 
 
 class _CodeFile(NamedTuple):
-    """The two lines of a file; either may be empty."""
+    """The contents of a saved code file: a name code and a cluster id, one per line. Either may be empty."""
 
     code: str
     cluster: str
 
 
 class SavedCodes:
-    """The codes for one address. No method raises an error."""
+    """The name codes saved for one cluster address. The methods never raise errors."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -114,7 +114,7 @@ class WithoutSecrets(History):
 
 
 class PersonalHistory(WithoutSecrets):
-    """Offers the current user's lines, and the shareable ones of earlier users."""
+    """An input history with the current user's lines, plus earlier users' commands that reveal nothing personal."""
 
     def load_history_strings(self) -> Iterable[str]:
         # Files from earlier releases contain every line.

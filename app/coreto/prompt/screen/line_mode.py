@@ -1,7 +1,7 @@
 """Line mode executes commands from one stream, and writes the results to another.
 
-Received messages are written after each command. They are also written while the prompt waits for input: a person may
-be typing behind a pipe, as in an editor's run window.
+Received messages are written after each command. They are also written while the prompt waits for input: even piped
+input may come from a person typing, as in an editor's run window.
 
 The next line is read when the current command has finished, or has waited too long for the servers: the next line might
 be the /heal that reconnects them.

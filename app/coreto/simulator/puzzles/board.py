@@ -87,7 +87,8 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Harm(msgspec.Struct, frozen=True):
-    """What a user would see going wrong at the server `name`, with the chat message `text`. Causing it wins the puzzle.
+    """A user-visible failure involving the chat message `text` on the server `name`. The player wins the puzzle by
+    causing one:
 
     twice       the server shows the message twice
     gone        the message had its ✓, but the server coordinates without it

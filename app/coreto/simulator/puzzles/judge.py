@@ -1,7 +1,7 @@
 """Decides whether the player has won a puzzle, by causing a *harm* that users of the chat would see.
 
-It knows neither the puzzle nor the rule that is switched off, so any way to do harm counts. A server's `log` is a list
-of *tiles*, one for each noop or chat message, and its `chat` has the texts that its users see.
+It knows neither the puzzle nor the rule that is switched off, so any harm counts, however it was caused. A server's
+`log` is a list of *tiles*, one for each noop or chat message, and its `chat` has the texts that its users see.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ SOLUTION = "solution"
 
 
 class Excerpt(msgspec.Struct, frozen=True):
-    """Some lines of the servers' code."""
+    """An excerpt of the server's source code, with one line to highlight."""
 
     file: str
     lines: tuple[str, ...]
@@ -35,7 +35,7 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 class Puzzle(msgspec.Struct, frozen=True):
-    """A puzzle as it was read from its file. `Words` are a text in both languages."""
+    """A parsed puzzle file. Each `Words` field holds the same text in English and Portuguese."""
 
     name: str
     lesson: str

@@ -57,7 +57,7 @@ _ROUTE = b"player"
 
 
 class WaitingMessage(msgspec.Struct, eq=False):
-    """A message that waits for the player."""
+    """A message that waits for the player to deliver or drop it."""
 
     number: int
     slot: int
@@ -66,7 +66,7 @@ class WaitingMessage(msgspec.Struct, eq=False):
 
 
 class ClientWrite(msgspec.Struct):
-    """A chat message of the client."""
+    """A chat message sent by the puzzle's client."""
 
     server: str
     sent_at: float = 0.0
@@ -84,7 +84,7 @@ class _LenientCheckers(Checkers):
 
 
 class PuzzleStage(Stage):
-    """Servers with an elected coordinator and a channel, and one client."""
+    """A puzzle's virtual cluster. It starts with an elected coordinator, one channel and one client."""
 
     def __init__(self, count: int, flags: Collection[str], *, is_checked: bool) -> None:
         """`flags`: see docs/design/scripts.md. `is_checked`: whether a broken invariant raises `ViolationError`."""

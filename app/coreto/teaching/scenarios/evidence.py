@@ -70,7 +70,7 @@ class StoredEntry(msgspec.Struct, frozen=True):
 
 
 class Evidence(msgspec.Struct):
-    """All observations of a run."""
+    """Everything observed during a scenario run, which the rules check afterwards."""
 
     operations: list[Operation] = []
     pages: list[HistoryPage] = []

@@ -136,7 +136,7 @@ class PicturePart(msgspec.Struct, frozen=True, rename={"begin": "from", "end": "
 
 
 class Scenario(msgspec.Struct, frozen=True):
-    """A whole scenario."""
+    """The contents of a scenario file: its cluster, clients, steps and expected result."""
 
     scenario: int
     """The version of the file format; see `FORMAT`."""

@@ -1,7 +1,7 @@
 """Runs a scenario, from the start of its cluster to the verdict.
 
 Rules judge the observations (the *evidence*) from that cluster (the *stage*). The verdict is `valid`, `invalid`, or
-`unknown` if the run failed or the computer was too slow; a `StallMeter` measures that.
+`unknown` if the run failed or the computer was too slow; a `StallMeter` detects a slow computer.
 """
 
 from __future__ import annotations

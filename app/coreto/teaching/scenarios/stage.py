@@ -264,7 +264,7 @@ DeadlineState = Literal["open", "passed", "too_slow"]
 
 
 class StallMeter:
-    """Measures the stalls of the computer, from `start` to `stop`."""
+    """Measures how long an overloaded computer stalls this process, between `start` and `stop`."""
 
     def __init__(self) -> None:
         self.seconds = 0.0

@@ -1,4 +1,4 @@
-"""Splits a MessagePack map into its parts, each beside the same part in JSON.
+"""Splits a MessagePack map into its parts, and pairs each with its JSON equivalent.
 
 The Bytes tab shows the result, so that a student can compare the two formats byte by byte. For example, the
 `"user":"ana"` field becomes one `Line` with two `Piece`s: the header `a4` with the letters of `user`, and `a3` with
@@ -16,7 +16,7 @@ from coreto.wire.codec import decode, encode
 
 
 class Piece(msgspec.Struct, frozen=True):
-    """One key, one value, or the beginning of a map."""
+    """The MessagePack encoding of one key, one value, or a map's header."""
 
     head: str
     """The bytes that give type and size, in hexadecimal; all the bytes of a number."""
@@ -28,14 +28,15 @@ class Piece(msgspec.Struct, frozen=True):
 
 
 class Line(msgspec.Struct, frozen=True):
-    """One field in both formats."""
+    """One field of a message, in both JSON and MessagePack."""
 
     json: str
     pieces: tuple[Piece, ...]
 
 
 class Encoded(msgspec.Struct, frozen=True):
-    """A whole message in both formats, with its total size in each. Its values are strings, integers and maps."""
+    """A whole message in both JSON and MessagePack, with its total size in each. Its values are strings, integers and
+    maps."""
 
     lines: tuple[Line, ...]
     json_bytes: int

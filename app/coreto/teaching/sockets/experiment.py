@@ -38,7 +38,7 @@ class Row(msgspec.Struct, frozen=True):
 
 
 class Program(msgspec.Struct):
-    """One column of the picture."""
+    """A participant in a socket experiment, drawn as one column of the sequence diagram."""
 
     name: str
     sockets: str

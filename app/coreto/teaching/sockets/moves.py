@@ -40,7 +40,7 @@ _FORMS = {
 
 
 class Move(NamedTuple):
-    """One line of a sandbox."""
+    """One parsed command of a socket experiment, such as `request ana s1 hi`."""
 
     verb: str
     who: str = ""

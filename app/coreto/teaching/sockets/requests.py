@@ -1,8 +1,8 @@
 """The request-reply experiment for lessons (see `experiment`).
 
 Clients have REQ sockets. Servers have REP sockets, and save each message. A ROUTER socket (`_front`) and a DEALER
-socket (`_back`) stand between them. With two servers, these are the broker. With one server, they are not drawn, and
-act as the network, which can lose a reply.
+socket (`_back`) stand between them. With two servers, these sockets form the broker. With one server, the sockets are
+not drawn, and act as the network, which can lose a reply.
 """
 
 from __future__ import annotations

@@ -35,7 +35,7 @@ Outcome = Literal["success", "refusal"]
 
 
 class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Each value that is set overrides a guess."""
+    """The user's corrections from `check.toml`. Each field that is set overrides what Coreto inferred."""
 
     lamport: str | int | None = None
     """The name or number of the field with the Lamport value; an empty string if there is none."""

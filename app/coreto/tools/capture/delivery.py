@@ -35,7 +35,7 @@ def matches(subscription: AnyStr, first_frame: AnyStr) -> bool:
 
 
 class SocketModel:
-    """One end of a connection. This class accepts every message."""
+    """The base model of the socket at one end of a connection. By default, it accepts every message."""
 
     peer: SocketModel
     """The model of the other end."""
@@ -72,11 +72,12 @@ class ReqSockets:
 
 
 class ReqSocket(SocketModel):
-    """Accepts one reply to its latest request. The reply must begin with the envelope of that request: an empty frame,
-    after a request id if ZMQ_REQ_CORRELATE is set.
+    """Models a REQ socket, which accepts one reply to its latest request. The reply must begin with the envelope of
+    that request: an empty frame, after a request id if ZMQ_REQ_CORRELATE is set.
 
     With ZMQ_REQ_RELAXED, it may time out and retry. After requests 1 and 2, it drops the reply to 1 based on its id
-    (`late_reply`). Without ids it mistakes that for the reply to 2, and drops the real one (`displaced_reply`).
+    (`late_reply`). Without ids it mistakes the reply to 1 for the reply to 2, and drops the real one
+    (`displaced_reply`).
     """
 
     def __init__(self, siblings: ReqSockets) -> None:
@@ -113,7 +114,7 @@ class ReqSocket(SocketModel):
 
 
 class RepSocket(SocketModel):
-    """Accepts a request that has an empty frame before its data."""
+    """Models a REP socket, which accepts a request only if an empty frame precedes its data."""
 
     def receive(self, message: WireMessage) -> str:
         return "" if b"" in message.frames[:-1] else "no_delimiter"
@@ -195,7 +196,7 @@ class ExclusiveSocket(SocketModel):
 
 
 class PubSocket(SocketModel):
-    """PUB and XPUB send a publication only on the connections that have a subscription for it."""
+    """Models a PUB or XPUB socket, which sends a publication only on connections with a matching subscription."""
 
     def __init__(self) -> None:
         self.topics: set[bytes] = set()
@@ -226,8 +227,8 @@ class PubSocket(SocketModel):
 
 
 class SubSocket(SocketModel):
-    """A SUB socket filters incoming messages again after the publisher has, so it drops a publication that was in
-    flight when it unsubscribed."""
+    """Models a SUB socket. It filters messages again on arrival, so it drops a publication that was in flight when it
+    unsubscribed."""
 
     peer: PubSocket
 

@@ -47,7 +47,7 @@ RoleGuess = tuple[str, str]
 
 
 class Hosts:
-    """The hosts, by address and by name."""
+    """The hosts found in a capture, indexed by address and by name."""
 
     def __init__(self, corrections: Corrections, layout: Layout) -> None:
         self.layout = layout

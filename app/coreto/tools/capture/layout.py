@@ -1,4 +1,5 @@
-"""The survey's result: two facts that are needed to read a capture but aren't stated in its packets.
+"""The result of a preliminary pass over a capture: two facts that are needed to read it, but aren't stated in its
+packets.
 
 One is the socket types of late connections, whose handshake came before the capture began. The other is which sockets
 belong to which program, where several programs share an address. `survey` fills in a `Layout`, and `Tap` reads it.
@@ -24,7 +25,7 @@ class SocketId(NamedTuple):
 
 @dataclass(eq=False, frozen=True, slots=True)
 class Program:
-    """Sockets on a shared address that seem to belong together."""
+    """A group of sockets on a shared IP address that seem to belong to the same program."""
 
     label: str
     """The type and port of its first socket, such as `REQ:33768`."""
@@ -40,7 +41,8 @@ class Program:
 
 @dataclass(slots=True)
 class Layout:
-    """Empty if the capture includes every handshake and each program has its own address."""
+    """The inferred socket types and programs of a capture. Empty if the capture includes every handshake and each
+    program has its own address."""
 
     late: dict[Flow, LateSocket] = field(default_factory=dict)
     machines: dict[str, str] = field(default_factory=dict)

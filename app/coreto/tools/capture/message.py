@@ -125,7 +125,7 @@ class Host:
 
 @dataclass(eq=False, slots=True)
 class WireMessage:
-    """One hop of a message. A brokered request has two."""
+    """A message as seen on one connection (a *hop*). A request that passes through a broker has two hops."""
 
     number: int
     """Counts the messages of the capture, from 1."""

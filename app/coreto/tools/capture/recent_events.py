@@ -33,7 +33,7 @@ class _Block(NamedTuple):
 
 
 class RecentEvents:
-    """Keeps the latest `Traffic` events within the two limits, and also the older state events."""
+    """Keeps as many recent `Traffic` events as its limits allow, plus the older state events."""
 
     def __init__(self, events_max: int, bytes_max: int) -> None:
         self.messages = 0

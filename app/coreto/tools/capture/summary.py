@@ -30,7 +30,7 @@ UNREAD = {
 
 
 class HostSummary(msgspec.Struct, frozen=True):
-    """A host. `role` is inferred, unless it is `corrected`."""
+    """A host's entry in the capture summary. `role` is inferred, unless `corrected` shows that the user has set it."""
 
     address: str
     name: str

@@ -167,7 +167,7 @@ def learn_request_names(dialect: Requests, request: DecodedFrame) -> Requests:
     """Return `dialect`, plus the service and field names in this request that differ from Coreto's."""
     service = coreto_service(request.service)
     if service in WRITES and service != request.service and len(request.data.keys() - {"timestamp", "clock"}) < 2:
-        return dialect  # `get_messages` only sounds like a write: a real one has at least two fields of its own
+        return dialect  # e.g. `get_messages`: a real write has at least two fields besides `timestamp` and `clock`
     if service != request.service:
         dialect = msgspec.structs.replace(dialect, services={**dialect.services, request.service: service})
     if service not in FIELDS or _is_understood(service, request.data):

@@ -91,7 +91,7 @@ AnyEntry = ProgramMessage | Subscribed | PrintedText | TypedLine | Exited | Chec
 
 
 class DecodedFrame(msgspec.Struct, frozen=True):
-    """The content of one frame. In the assignment, that is a map: `{"service": "login", "data": {"user": "ana"}}`."""
+    """A decoded frame. The assignment specifies a map such as `{"service": "login", "data": {"user": "ana"}}`."""
 
     encoding: Encoding | Literal[""] = ""
     """Empty if the bytes are neither MessagePack nor JSON."""

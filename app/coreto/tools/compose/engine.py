@@ -59,7 +59,7 @@ class EngineError(ComposeError):
 
 
 class Engine:
-    """A Docker or Podman that is running and has Compose. Get one with `find`."""
+    """A running Docker or Podman installation with Compose support. Use `find` to get an instance."""
 
     def __init__(self, program: str) -> None:
         self._program = program

@@ -31,7 +31,7 @@ _READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; do
 
 
 class EngineClock:
-    """The engine's Unix time. Before the first reading it is this computer's."""
+    """The Unix time on the container engine's machine. Until the first reading, it uses this computer's time."""
 
     def __init__(self) -> None:
         self._offsets: deque[float] = deque(maxlen=READINGS_KEPT)

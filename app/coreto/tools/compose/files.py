@@ -1,4 +1,4 @@
-"""Reads the files of a container, so that the check can see what a server has stored.
+"""Reads the files of a container, so that the checker can see what a server has stored.
 
 They come from `docker cp` as a tar stream. They are never read from a mounted folder, where the container could have
 put a symbolic link to a file of this machine.

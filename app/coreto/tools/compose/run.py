@@ -48,8 +48,8 @@ STOP_SECONDS = 3
 
 
 class ProjectRun:
-    """A copy of a project in the user's engine. Methods block, may be called from any thread, and raise
-    `ComposeError`."""
+    """Builds and runs a copy of a project in the user's Docker or Podman. The methods block, are thread-safe, and may
+    raise `ComposeError`."""
 
     def __init__(
         self,

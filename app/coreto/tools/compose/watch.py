@@ -70,7 +70,7 @@ class Observer(Protocol):
 
 
 class ProjectWatch:
-    """Follows the containers of a plan from `begin` to `finish`."""
+    """Monitors the packets, logs, starts and exits of a project's containers, between `begin` and `finish`."""
 
     def __init__(
         self,

@@ -45,7 +45,7 @@ Scale = Literal["linear", "logarithmic", "symmetric"]
 
 
 class Curve(msgspec.Struct, frozen=True):
-    """A curve of one or more pieces."""
+    """A plotted curve, made of one or more continuous pieces with gaps between them."""
 
     label: str
     pieces: tuple[tuple[Point, ...], ...]
@@ -65,7 +65,7 @@ class PlotMark(msgspec.Struct, frozen=True, rename={"text": "words"}):
 
 
 class Panel(msgspec.Struct, frozen=True):
-    """One plot."""
+    """A single plot with its curves. Several panels share one time axis."""
 
     key: str
     title: str
@@ -150,8 +150,8 @@ class _AppliedRange(NamedTuple):
 class Readings:
     """The numbers that the plots of a cluster need. They contain no translated text, so they serve every language.
 
-    They are collected in one pass, because each pass over a large journal decodes all its events again. Such a journal
-    is also sampled (see `MOMENTS_MAX`).
+    They are collected in one pass, because each pass over a large journal decodes all its events again. For large
+    journals, only a sample of the data is kept (see `MOMENTS_MAX`).
     """
 
     def __init__(self, events: Sequence[Event]) -> None:

@@ -68,7 +68,8 @@ class Subscription:
 
 @dataclass(slots=True)
 class Numbering:
-    """A number that has increased with every publication so far."""
+    """Tracks a likely sequence number (a field that has increased with every publication so far), and counts its
+    gaps."""
 
     last: int
     steps: int = 0
@@ -80,7 +81,7 @@ class Numbering:
 
 @dataclass(eq=False, slots=True)
 class Feed:
-    """One connection; `direction` is the direction of its publications."""
+    """A connection from a publisher to a subscriber. `direction` is the side that carries the publications."""
 
     direction: Direction
     socket: PubSocket
@@ -144,7 +145,7 @@ class Feed:
 
 @dataclass(slots=True)
 class HostFeeds:
-    """The feeds of one program."""
+    """The connections on which one program publishes or subscribes, and the topics it has published on."""
 
     outlets: list[Feed] = field(default_factory=list)
     """The open ones on which it publishes."""

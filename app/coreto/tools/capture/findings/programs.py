@@ -40,7 +40,7 @@ _SERVING = ("server", "broker", "proxy", "reference")
 
 
 class ProgramWatcher:
-    """Watches each host as a whole."""
+    """Detects problems that affect a whole program, such as exiting early or using a mismatched format."""
 
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool]) -> None:
         self._findings = findings

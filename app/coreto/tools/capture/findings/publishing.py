@@ -46,7 +46,7 @@ _CODES = ("no_subscription", "no_publisher", "wrong_topic", "prefix_topic", *LOS
 
 
 class PublicationWatcher:
-    """Watches each connection of a publisher whose handshake was captured."""
+    """Detects lost or malformed publications on each publisher connection whose handshake was captured."""
 
     def __init__(
         self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election_topic: str

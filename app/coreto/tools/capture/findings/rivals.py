@@ -40,7 +40,7 @@ class _ClaimPair:
 
 
 class CoordinatorWatcher:
-    """Watches the servers that have announced themselves."""
+    """Watches coordinator announcements, to detect two servers that both claim the role."""
 
     def __init__(self, findings: Findings, hosts: Hosts, meaning: Meaning) -> None:
         self.claims: dict[Host, Announcement] = {}

@@ -2,8 +2,8 @@
 
 A subscription that receives nothing is *quiet*. That alone is not a bug, since nobody may have published on its topic.
 If somebody has, a PUB socket without the subscription drops the publication before it can be captured. This module
-therefore traces the subscription towards the publisher to see where it stops. If it does arrive, the only sign of loss
-is a contradiction: requests keep naming a channel whose subscriber receives nothing.
+therefore traces the subscription towards the publisher to see where it stops. If the subscription does reach the
+publisher, the only sign of loss is a contradiction: requests keep naming a channel whose subscriber receives nothing.
 
 Finding codes:
 

@@ -1,4 +1,4 @@
-"""The interface of a format, such as JSON or MessagePack, and two helpers for its `replace`."""
+"""The interface of a serialization format, such as JSON or MessagePack, and two helpers for implementing `replace`."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ _OLD_BINARY = 2
 
 
 class Bson(Format):
-    """MongoDB's own types, such as an ObjectId, are decoded as text."""
+    """The BSON format. MongoDB-specific types, such as ObjectId, are decoded as text."""
 
     name = "bson"
     title = "BSON"

@@ -34,8 +34,8 @@ _REFERENCES = (25, 29)
 
 
 class Cbor(Format):
-    """Only time tags are interpreted. Other tagged values are returned as is, so untrusted bytes never make Coreto
-    compile a regular expression or construct an object."""
+    """The CBOR format. Only time tags are interpreted. Other tagged values are returned as is, so untrusted bytes never
+    make Coreto compile a regular expression or construct an object."""
 
     name = "cbor"
     title = "CBOR"

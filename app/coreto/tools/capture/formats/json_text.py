@@ -22,7 +22,7 @@ _scan = json.JSONDecoder().raw_decode
 
 
 class Json(Format):
-    """`replace` changes only the target field's characters."""
+    """The JSON format. `replace` changes only the target field's characters."""
 
     name = "json"
     title = "JSON"

@@ -22,7 +22,7 @@ _SMALL_MAP = 8
 
 
 class MessagePack(Format):
-    """`replace` changes only the target field's bytes."""
+    """The MessagePack format. `replace` changes only the target field's bytes."""
 
     name = "msgpack"
     title = "MessagePack"

@@ -46,7 +46,8 @@ class _Node:
 
 
 class Pickle(Format):
-    """An object is decoded as a map: its `class`, the `args` of its constructor, and its attributes."""
+    """Python's pickle format. An object is decoded as a map: its `class`, the `args` of its constructor, and its
+    attributes."""
 
     name = "pickle"
     title = "pickle"

@@ -1,8 +1,8 @@
 """Decodes Protocol Buffers, with or without a schema (protobuf.dev/programming-guides/encoding).
 
 The bytes give each field a number and one of four wire types, but they do not name the message's type. Without a
-schema, fields go by number, and what a field holds is guessed. With one, the message gets the type that all its fields
-fit. If several types fit, a field gets a name only if all of them agree on it.
+schema, fields go by number, and what a field holds is guessed. With a schema, the decoder picks the message type that
+matches all the fields. If several types fit, a field gets a name only if all of them agree on it.
 """
 
 from __future__ import annotations

@@ -27,7 +27,8 @@ class SchemaError(ValueError):
 
 
 class Field(NamedTuple):
-    """A field of a message. `type` is as written; `Schema.find` resolves it. It is empty if it is unknown."""
+    """A field of a Protobuf message. `type` is the type name from the `.proto` file, or an empty string if unknown. Use
+    `Schema.find` to get the fully qualified name."""
 
     name: str
     type: str

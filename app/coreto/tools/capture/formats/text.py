@@ -28,7 +28,7 @@ def as_printable(raw: bytes) -> str | None:
 
 
 class Text(Format):
-    """Numeric-looking fields are decoded as numbers. Trailing NUL bytes are stripped."""
+    """The plain text format. Numeric-looking fields are decoded as numbers. Trailing NUL bytes are stripped."""
 
     name = "text"
     title = "text"

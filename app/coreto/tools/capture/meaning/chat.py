@@ -32,7 +32,7 @@ _ACTS: tuple[Act, ...] = ("login", "users", "list", "create", "direct", "publish
 
 
 class ClientProtocol:
-    """The forms of the clients' requests, and the names in them."""
+    """Infers the purpose of each kind of client request, and collects the user and channel names in the requests."""
 
     def __init__(self, groups: Groups, posts: Sequence[Exchange]) -> None:
         """Infer everything at once. `groups` has the sampled requests by shape, and `posts` the sampled

@@ -101,7 +101,7 @@ def _registered_names(reference_requests: Sequence[Exchange]) -> dict[str, Host]
 
 
 class ServerProtocol:
-    """The forms of the servers' messages."""
+    """Infers the purpose of each kind of message that the servers send."""
 
     def __init__(
         self,

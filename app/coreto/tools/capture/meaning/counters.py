@@ -4,8 +4,8 @@ In a format such as schemaless Protobuf, a message may be `{1: "ana", 2: 17, 3: 
 *rises* across a host's messages. If several do, pick the one that the reply *follows* with a slightly higher value; one
 that the reply *echoes* is a request id.
 
-`lamport` chooses one field for each route. The choice here is finer, for each class of messages, and `Meaning.clock`
-combines the two.
+`lamport` chooses one field for each route. This module chooses one for each class of messages, which is more specific.
+`Meaning.clock` combines both results.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _Field = tuple[_MessageClass, Path]
 
 
 class Counters:
-    """How the integers in a sample of messages behave."""
+    """Analyses how the integer fields in sampled messages change, to identify the logical clock."""
 
     def __init__(self, sample: Sequence[Exchange]) -> None:
         self.rising: dict[_MessageClass, set[Path]] = defaultdict(set)

@@ -1,13 +1,13 @@
 """Infers which message field holds the Lamport timestamp.
 
 A Lamport timestamp is an integer, too small to be a wall-clock time, that increases across each host's messages.
-Request ids and message counters do that too. What sets it apart is Lamport's rule IR2 (1978): a host that receives a
-value greater than its own continues from *above* that value. This is tested only where the order is certain: a reply
-follows its request, and on a REQ socket a request follows the previous reply. A field named like a clock only needs to
-increase, so that programs that violate the rule can still be reported.
+Request ids and message counters do that too. What sets a Lamport timestamp apart is Lamport's rule IR2 (1978): a host
+that receives a value greater than its own continues from *above* that value. This is tested only where the order is
+certain: a reply follows its request, and on a REQ socket a request follows the previous reply. A field named like a
+clock only needs to increase, so that programs that violate the rule can still be reported.
 
 Without a schema, Protobuf fields have only numbers, and each type of message may have its clock under another number.
-So for numbers the choice is made for each *route*: a type of socket with its port, such as `REQ:5555`.
+So a numbered field is chosen separately for each *route*: a type of socket with its port, such as `REQ:5555`.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Stamp(NamedTuple):
 
 
 class _Sample(NamedTuple):
-    """The numbers in one message, and in a message that its sender had read before."""
+    """The numeric fields of a sampled message, and those of an earlier message that its sender had received."""
 
     sender: object
     route: str
@@ -56,7 +56,7 @@ class _Sample(NamedTuple):
 
 
 class LamportField:
-    """Collects a sample of messages, and reads Lamport timestamps by the latest inference."""
+    """Infers from sampled messages which field holds the Lamport timestamp, and reads timestamps from that field."""
 
     def __init__(self, corrected_field: str | int | None) -> None:
         self.field: str | None = None if corrected_field is None else (key_of(corrected_field) or None)

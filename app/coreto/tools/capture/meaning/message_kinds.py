@@ -68,7 +68,7 @@ class Exchange:
 
 @dataclass(slots=True)
 class Form:
-    """The purpose and field locations of messages with one shape."""
+    """The inferred purpose of one kind of message, and where its fields are."""
 
     act: Act = ""
     reason: str = ""

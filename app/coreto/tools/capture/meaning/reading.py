@@ -75,7 +75,8 @@ class _Classification(NamedTuple):
 
 
 class Meaning:
-    """Learns from one system's messages and classifies each. A reply inherits its request's act."""
+    """Infers a system's protocol from its messages, and classifies each message by purpose (`act`). A reply has the
+    same purpose as its request."""
 
     def __init__(self, hosts: Hosts, lamport: LamportField, corrections: Corrections) -> None:
         self.is_stale = True

@@ -4,8 +4,8 @@ Each socket starts as its own program. Evidence is applied from strongest to wea
 known to be distinct: they talk to each other, have different names, or both have a kind of socket that occurs only once
 per program. A socket with no evidence stays on its own.
 
-A *vote* (see `sockets`) is a message of one socket that seems to continue the work of another, and a *ballot* is a
-message that could vote.
+A *vote* (see `sockets`) is a message suggesting that two sockets belong to one program, because one seems to continue
+the other's work. A *ballot* is any message that could have been a vote.
 
 A *relay* is a broker or a proxy. `_SocketJoiner.programs` lists the steps.
 """

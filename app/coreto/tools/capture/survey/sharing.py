@@ -25,7 +25,8 @@ from coreto.tools.capture.wire.network import Flow, write_address
 
 
 class SharedAddresses:
-    """Watches the connections during the preview of a capture (see `files`); `survey` then uses what it has seen."""
+    """Detects IP addresses that several programs may share. It observes connections during a capture's preview (see
+    `files`), and `survey` uses the observations."""
 
     def __init__(self) -> None:
         self._targets: dict[str, set[tuple[str, int, str]]] = defaultdict(set)

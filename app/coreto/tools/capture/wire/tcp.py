@@ -43,8 +43,8 @@ _HALF = 0x8000_0000
 
 
 class LateSocket(NamedTuple):
-    """What a missed handshake would have revealed about one direction's sender: its socket type, and whether it opened
-    the connection."""
+    """The inferred socket type of a sender whose handshake was not captured, and whether that sender opened the
+    connection."""
 
     socket: str
     connects: bool | None
@@ -214,7 +214,7 @@ class Stream:
 
 
 class Connections:
-    """The connection table."""
+    """Tracks a capture's TCP connections, and passes each segment to its stream."""
 
     def __init__(
         self, listener: ConnectionListener, late_socket_of: Callable[[Flow], LateSocket | None] = lambda _flow: None

@@ -65,11 +65,11 @@ SAVED_FORMAT = 2
 
 ReportProgress = Callable[[str], None]
 SaveRecord = Callable[[Record, Path], SystemReport]
-"""Judges the record of a system, and saves it with its replay in a folder."""
+"""A function that evaluates a system's record, and saves the record and its replay in a folder."""
 
 
 class ClassPlan(msgspec.Struct, frozen=True, kw_only=True):
-    """How to check every group."""
+    """The settings used to check each group in a class."""
 
     job: CheckJob
     """Settings for program checks. The kind and program are filled in for each one."""
@@ -99,7 +99,7 @@ class _SavedClass(msgspec.Struct):
 
 
 class ClassCheck:
-    """One check of a class. `out` gets a folder for each group."""
+    """Checks all groups in a class, saving each group's results in a subfolder of `out`."""
 
     def __init__(
         self,
@@ -110,7 +110,7 @@ class ClassCheck:
         *,
         again: bool = False,
     ) -> None:
-        """`again`: ignore saved results."""
+        """If `again` is true, ignore saved results and recheck every group."""
         self._plan = plan
         self._out = out
         self._save_record = save_record
@@ -243,8 +243,8 @@ class ClassCheck:
     def _untried_verdicts(
         self, name: str, reports: Sequence[CheckReport], system: SystemReport | None
     ) -> Iterator[AnyVerdict]:
-        """Yield "no verdict" for each rule of a program or system that couldn't run, so the teacher can decide it. A
-        client that never ran isn't known to be a bot, so it gets the interactive client's rules."""
+        """Yield "no verdict" for each rule of a program or system that couldn't run, so the teacher can grade those
+        rules manually. A client that never ran is assumed to be interactive rather than a bot."""
         for report in reports:
             if report.error_text:
                 edition = self._plan.job.edition
@@ -343,7 +343,7 @@ def _read_saved(path: Path, key: str) -> GroupResults | None:
 
 
 def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> list[str]:
-    """Return, for each program and for the system, one note on why verdicts are missing, if any are."""
+    """Return a note explaining the missing verdicts for each program or system that has any."""
     notes = []
     for report in reports:
         causes = [verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"]

@@ -53,7 +53,7 @@ class DecisionsError(ExplainedError):
 
 
 class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the teacher decided about one rule of one group."""
+    """The teacher's override of a group's result for one rule."""
 
     group: str
     rule: str
@@ -66,7 +66,7 @@ class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RowCorrection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The teacher's meaning for one row of a group's reading."""
+    """The teacher's correction to one meaning that the checker inferred from a group's traffic."""
 
     group: str
     row: str

@@ -28,12 +28,12 @@ class GroupResults(msgspec.Struct, frozen=True):
     reports: tuple[CheckReport, ...] = ()
     """One per program."""
     notes: tuple[str, ...] = ()
-    """Why something was not judged, and which file was used if the hand-in had several."""
+    """Notes explaining missing verdicts, and which file was chosen if the submission had several candidates."""
     system: SystemReport | None = None
     page: str = ""
     """The path of the group's HTML report, relative to the results folder."""
     is_whole: bool = True
-    """False if the group's `check.toml` is invalid, or the hand-in has nothing to check."""
+    """False if the group's `check.toml` is invalid, or the submission has nothing to check."""
     untried: tuple[AnyVerdict, ...] = ()
     """A "no verdict" for each rule of a program or system that could not be run. The teacher can decide these."""
     outdated: tuple[str, ...] = ()
@@ -41,13 +41,13 @@ class GroupResults(msgspec.Struct, frozen=True):
     hand_in: str = ""
     """The digest of the files that the group handed in."""
     resubmitted: tuple[str, ...] = ()
-    """The rules that the teacher decided for an earlier hand-in."""
+    """The rules for which the teacher's decision refers to an earlier submission."""
 
     def every_report(self) -> list[Report]:
         return [*([self.system] if self.system else []), *self.reports]
 
     def verdicts(self) -> list[AnyVerdict]:
-        """Return the reports' verdicts, plus the untried rules that the teacher has decided."""
+        """Return the verdicts from all reports, plus the teacher's decisions on rules that couldn't be tested."""
         reported = [verdict for report in self.every_report() for verdict in report.verdicts]
         return reported + [verdict for verdict in self.untried if verdict.checked]
 

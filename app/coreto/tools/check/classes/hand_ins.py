@@ -1,4 +1,4 @@
-"""Finds the groups in a learning platform's export, and the project in each group's hand-in.
+"""Finds the groups in a learning platform's export, and the project in each group's submission.
 
 A project is identified by its compose file or `check.toml`. It may be nested in folders and archives, as in
 `class.zip/Turma A/group-1.zip/chat/compose.yaml`.
@@ -44,7 +44,7 @@ class HandIn(NamedTuple):
 
 
 class HandInProject(NamedTuple):
-    """What can be checked in a hand-in."""
+    """The project found in a submission: the locations of its compose file and `check.toml`."""
 
     root: Path
     compose: Path | None
@@ -52,11 +52,11 @@ class HandInProject(NamedTuple):
     programs: Path | None
     """The folder with a `check.toml`."""
     notes: list[str]
-    """What was chosen or left out."""
+    """Notes on which files were chosen or skipped."""
 
 
 def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]) -> Path:
-    """Return the folder containing the hand-ins, which may be nested in archives and other folders. Archives are
+    """Return the folder containing the submissions, which may be nested in archives and other folders. Archives are
     unpacked into `scratch`; raise `SubmissionError` if that fails.
 
     A folder with a single entry is either a wrapper or a one-group class, depending on its contents:
@@ -99,7 +99,7 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
 
 
 def _hand_ins_or_none(folder: Path) -> list[HandIn]:
-    """Return the hand-ins in a folder; an empty list if it has none."""
+    """Return the submissions in a folder, or an empty list if there are none."""
     try:
         return find_hand_ins(folder)[0]
     except SubmissionError:
@@ -113,8 +113,8 @@ def _is_project(folder: Path, names: Collection[str]) -> bool:
 
 
 def _is_class(folder: Path) -> bool:
-    """Whether several projects lie side by side. Folders with names such as `parte-1`, `client` or `server` are the
-    pieces of one group's work, and do not count."""
+    """Whether a folder contains several groups' projects. Subfolders with names such as `parte-1`, `client` or `server`
+    are parts of a single project, and do not count."""
     if _has_project(files_in(folder, depth=0)):
         return False
     candidates = (hand_in for hand_in in _hand_ins_or_none(folder) if not says("piece of a project", hand_in.name))
@@ -138,8 +138,8 @@ def _has_project(files: Iterable[Path]) -> bool:
 
 
 def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
-    """Return the hand-ins in a folder, and the names of its other entries. Files that macOS or Windows have added, such
-    as `.DS_Store`, are in neither list. Raise `SubmissionError` if there is no hand-in."""
+    """Return the submissions in a folder, and the names of its other entries. Both lists exclude macOS and Windows
+    metadata such as `.DS_Store`. Raise `SubmissionError` if there are no submissions."""
     try:
         paths = sorted(folder.iterdir(), key=lambda path: natural_sort_key(path.name))
     except OSError:
@@ -193,7 +193,7 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
 
 
 def fingerprint(path: Path) -> str:
-    """Hash the names, sizes and timestamps of a hand-in's files, to detect changes without reading them."""
+    """Hash the names, sizes and timestamps of the submitted files, to detect changes without reading them."""
     digest = hashlib.sha256()
     files = [path / name for name in files_in(path, depth=100)] if path.is_dir() else [path]
     for file in files:

@@ -54,7 +54,7 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
     ):
 
         def build(recipe: Recipe) -> tuple[Recipe, str]:
-            """Return the recipe that uses the built program, and the error of the build or an empty string."""
+            """Build a program. Return the updated recipe and the build error, which is empty on success."""
             if not recipe.build:
                 return recipe, ""
             recipe = msgspec.structs.replace(recipe, built=tempfile.mkdtemp(dir=builds))
@@ -80,7 +80,7 @@ def check_pairs(folder: Path, job: CheckJob, report_progress: ReportProgress) ->
 
 
 def _try_pair(job: CheckJob) -> PairResult:
-    """Check a pair. It is wrong only if it fails twice: programs with threads can lose a message by chance."""
+    """Test a client against a server, retrying once on failure: multithreaded programs can lose a message by chance."""
     pair = pair_of(run_enclosed(job))
     return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
 

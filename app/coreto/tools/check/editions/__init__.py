@@ -102,7 +102,7 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         )
 
     def with_members(self, members: int | None) -> Edition:
-        """Return the edition for a group of this size. None leaves it as it is."""
+        """Return the edition with the group size set to `members`, or unchanged if `members` is None."""
         numbers = msgspec.structs.replace(self.numbers, members=members or self.numbers.members)
         return msgspec.structs.replace(self, numbers=numbers)
 

@@ -63,7 +63,7 @@ DEFAULT_PORTS = (ports.BROKER, ports.FOREIGN_BACKEND, ports.XSUB, ports.XPUB, po
 OTHER_PORTS_MAX = 8
 """Maximum extra ports that the checker opens on demand."""
 ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
-"""A server whose command has one of these is meant to run on the checker's host."""
+"""If a server's command contains one of these placeholders, the server runs on the checker's host."""
 
 MakeOperator = Callable[[CheckRecorder], Operator] | None
 
@@ -293,7 +293,7 @@ def _copy_hooks(
     resources: CheckResources, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]
 ) -> CopyHooks:
     def launch(number: int, disk: int) -> Program:
-        """Start copy `number` with the files of copy `disk`."""
+        """Start server instance `number`, using the data folder of instance `disk`."""
         name = _("copy {number}", number=number)
         placeholders = _placeholders(resources, number, offsets)
         return resources.launcher.start(

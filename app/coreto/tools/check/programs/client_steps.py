@@ -86,7 +86,7 @@ REPLY_WAIT_SECONDS = 12.0
 BOT_ROUNDS = 2
 """The number of rounds that a bot must finish."""
 GREETINGS_MAX = 2
-"""Maximum messages sent to a client that shows none of them."""
+"""Maximum test messages to send to a client that hasn't displayed any."""
 LOGINS_MAX = 3
 """A client that logs in this often has not understood the reply."""
 STARTS_MAX = 4
@@ -136,7 +136,7 @@ def chat_names_for(seed: int) -> ChatNames:
 
 
 class ClientSteps:
-    """The steps of one check."""
+    """Runs the test steps for a student's chat client."""
 
     def __init__(
         self,
@@ -196,8 +196,8 @@ class ClientSteps:
     def _begin(self) -> None:
         """Make the client log in, join a channel if it can, and send a message.
 
-        If it got replies, but does not write or does not subscribe, it is started again with replies in other dialects.
-        Raise `StuckError` if it cannot be made to write.
+        If the client gets replies but fails to send or subscribe, restart it and try other reply dialects. Raise
+        `StuckError` if it never sends a message.
         """
         has_logged_in = self._other_users.ask("login", user=self._names.other, jump=CLOCK_JUMP) is not None
         if not has_logged_in or not all(self._other_users.ask("channel", channel=channel) for channel in CHANNELS):
@@ -246,7 +246,7 @@ class ClientSteps:
             )
             operator.wait_until_quiet()
             record = recorder.snapshot()
-            # The rule may expect a subscription only if the channel's name was really typed.
+            # Expect a subscription only if the channel name was actually typed.
             if not operator.is_automatic or channel in " ".join(record.typed_lines()[-2:]):
                 recorder.record_action("joined", channel=channel, printed=record.output(since)[:1000])
         has_written = self._writes_after(recorder.snapshot().client_start_time)
@@ -345,7 +345,7 @@ class ClientSteps:
     # What the client does.
 
     def _send_every_request(self) -> None:
-        """Make the client send every request that it offers."""
+        """Make the client send each type of request that it supports."""
         goals: dict[Goal, tuple[str, ...]] = {"users": ("users",), "channels": ("channels",), "create": ("channel",)}
         if self._publishes:
             goals |= {"direct": WRITES, "write": WRITES}
@@ -363,7 +363,7 @@ class ClientSteps:
         """Test whether the client reports a message as refused because it expects a status other than `OK`."""
 
         def write_and_see_complaint() -> bool:
-            """Make the client publish a message; return whether it then prints an error, or has never published."""
+            """Make the client publish a message. Return True if it prints an error or has never managed to publish."""
             self._write()
             self._operator.wait_until_quiet()
             return all(map(self._has_complained_since, self._answered_calls("publish")[-1:]))
@@ -424,8 +424,8 @@ class ClientSteps:
         return has_written(self._recorder.snapshot())
 
     def _offer_no_channel(self) -> None:
-        """Restart a bot, and give it an empty list of channels. A bot that creates channels then sends `channel`, a
-        request that the rules may otherwise never see, because `_begin` has created enough channels."""
+        """Restart a bot with an empty channel list, to prompt it to create a channel. Otherwise the rules might never
+        see a `channel` request, because `_begin` has already created enough channels."""
         self._interference.hides_channels = True
         self._start()
         if self._operator.operate_until(
@@ -434,8 +434,8 @@ class ClientSteps:
             self._recorder.wait(SHOWN_SECONDS, lambda _record: self._answered_calls("channel", *WRITES))
 
         def has_gone_on(record: ProgramRecord) -> bool:
-            """Whether the bot has exited, or its last request is not `channel`. The tap raises the Lamport timestamp in
-            the reply to `channel`, and only the next request shows whether the bot has adopted it."""
+            """Whether the bot has exited or moved on from its `channel` request. The tap increases the Lamport
+            timestamp in the reply to `channel`, and only the next request shows whether the bot updated its clock."""
             return meaning_of(record.calls("broker")[-1].request).service != "channel" or not self._operator.is_alive
 
         self._recorder.wait(self._recorder.scaled_timeout(BOT_SECONDS), has_gone_on)
@@ -443,7 +443,7 @@ class ClientSteps:
     # Messages from other users.
 
     def _publish_until_shown(self) -> None:
-        """Send messages to the client until it shows one; if it shows none, try the formats of other programs."""
+        """Send messages until the client displays one. If it never does, try other publication formats."""
         if not is_covered(self._topic(), self._recorder.snapshot().topics()):
             return
         for _message in range(GREETINGS_MAX):
@@ -457,8 +457,9 @@ class ClientSteps:
             self._interference.pass_only = b""
 
     def _try_other_publications(self, action: CheckerAction) -> None:
-        """Publish a sample in each known dialect, and adopt the first that the client shows. `action` is the last
-        message that it did not show. Meanwhile the tap lets only the sample through."""
+        """Publish a sample message in each known dialect, and adopt the first dialect that the client displays. The tap
+        blocks all other publications during this test. `action` describes the last message that the client failed to
+        display."""
         for number in range(len(list(other_publications(self._sample_publication())))):
             # Drop all publications during a restart. The client's own first message would come back in Coreto's format,
             # which the client cannot read.
@@ -487,7 +488,7 @@ class ClientSteps:
         )
 
     def _topic(self) -> str:
-        """Return the topic on which to write to the client: a channel that it has subscribed to, or else its user."""
+        """Return a topic for reaching the client: a channel it has subscribed to or, failing that, its user name."""
         topics = self._recorder.snapshot().topics()
         used_channels = [str(meaning_of(call.request).data.get("channel")) for call in self._answered_calls("publish")]
         channels = (*used_channels[-1:], self._names.channel, *CHANNELS)
@@ -519,8 +520,8 @@ class ClientSteps:
         )
 
     def _publish_clock_ahead(self) -> None:
-        """Publish a Lamport timestamp that is ahead of all replies. Once the client has shown it, make the client
-        write."""
+        """Publish a message with a higher Lamport timestamp than any reply. Once the client displays it, make the
+        client send a message."""
         if self._is_bot:
             is_listening = self._operator.is_alive and bool(self._recorder.snapshot().topics())
         else:
@@ -644,7 +645,7 @@ class ClientSteps:
         return reached
 
     def _user(self) -> str:
-        """Return the name with which the client last logged in, or else the one that the checker types."""
+        """Return the client's most recent login name, falling back to the name chosen by the checker."""
         names = [meaning_of(call.request).data.get("user") for call in self._answered_calls("login")]
         return names[-1] if names and isinstance(names[-1], str) else self._names.user
 
@@ -652,7 +653,6 @@ class ClientSteps:
         return f"oi {self._take_token()}"
 
     def _take_token(self) -> str:
-        """Return a new token."""
         token = self._peek_token()
         self._token_count += 1
         return token

@@ -31,7 +31,8 @@ def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
     """
 
     def links_or_skips(path: Path, copy: Path) -> bool:
-        """Return True for an entry that `copy_tree` must not copy, because it is left out, or is linked here."""
+        """Create a link for an entry if needed. Return True if the entry is linked or excluded, so `copy_tree` skips
+        it."""
         if for_build and path.name == ".git":
             return True
         if not path.is_dir() and os.name == "nt":  # symlinks need special privileges on Windows

@@ -1,9 +1,8 @@
 """Deadlines that do not count the time that a program spends waiting for a CPU.
 
-On a busy computer, a correct program may answer late, and must not fail its check for that. A *meter* adds up the time
-that was lost, and extends the deadlines. There are two meters. `QueueMeter` reads from Linux how long each thread has
-waited for a CPU, and adds just that. Where that is impossible, `StallMeter` measures how late its own thread wakes up,
-and adds a multiple of that.
+On a busy computer, a correct program may reply late, which must not fail the check. A *meter* tracks the lost time and
+extends the deadlines. `QueueMeter` uses the exact CPU wait times that Linux reports for each thread. Where these are
+unavailable, `StallMeter` measures how late its own thread wakes up, and adds a multiple of that delay.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from coreto.tools.check.programs.limits import process_files
 SAMPLE_SECONDS = 0.25
 """Seconds between thread samples."""
 EXTENSION_MAX = 300.0
-"""The computer is too busy for a verdict if a deadline was extended by this many seconds, plus 3 times its length."""
+"""Give up on a verdict once a deadline has been extended by this many seconds plus three times its original length."""
 
 
 class TooSlowError(Exception):

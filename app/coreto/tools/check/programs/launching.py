@@ -114,8 +114,8 @@ def _launch(
     libraries: Path | None,
     source: str,
 ) -> Launch:
-    """Return what is needed to start a command, in the sandbox or without one. `source` is the folder from which the
-    program was copied, and `libraries` the one in which its build installs libraries."""
+    """Return the `Launch` settings for a command, with or without a sandbox. `source` is the program's original folder,
+    and `libraries` is where its build installs dependencies."""
     (root / "tmp").mkdir(exist_ok=True)
     if sandbox is None:
         base_environment = program_environment(str(root / "tmp"), str(libraries or ""))

@@ -135,7 +135,7 @@ class ProcessTree:
         return ""
 
     def is_running(self) -> bool:
-        """Whether a thread of the tree runs or waits for a CPU (state R), or waits for a disk (D). Only for Linux."""
+        """Whether any thread in the tree is runnable (state R) or waiting for disk I/O (state D). Linux only."""
         stats = (stat for process in self.members() for _id, stat in process_files(f"/proc/{process.pid}/task", "stat"))
         return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
 

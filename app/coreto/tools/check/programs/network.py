@@ -109,8 +109,8 @@ class CheckNetwork:
         return f"{self._prefix}{FIRST_COPY + number}" if self.uses_separate_hosts else LOOPBACK
 
     def is_with_reference(self, packet: TcpSegment, ports: Collection[int]) -> bool:
-        """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. The port alone does
-        not show that, because a copy with a host of its own may listen at these ports too."""
+        """Whether a packet is to or from the checker's reference, which listens on `ports`. Comparing ports is not
+        enough, because a server on a separate host may use the same ones."""
         checker_addresses = LOOPBACK, f"{self._prefix}1", self.address("broker")
         endpoints = (packet.source, packet.source_port), (packet.target, packet.port)
         return any(
@@ -146,8 +146,7 @@ class CheckNetwork:
         return self._hosts[number]
 
     def _resolve(self, name: str) -> list[str]:
-        """Return the addresses for a host name: those of the copies, of the broker, of the reference, or the
-        checker's."""
+        """Resolve a host name to the addresses of the server copies, the broker, the reference or the checker."""
         if len(self.looked_up_names) < NAMES_MAX:
             self.looked_up_names.add(name)
         if self.copies and (match := _COPY.search(name)):

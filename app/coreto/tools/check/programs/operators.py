@@ -55,7 +55,7 @@ class Operator(Protocol):
         """Return the reason why the checker cannot continue."""
 
     def offers(self, goal: Goal) -> bool:
-        """Whether the client lets its user do this."""
+        """Whether the client's user interface has an option for `goal`."""
 
     def shows_message(self, action: CheckerAction, seconds: float) -> bool:
         """Return whether the client shows a test message within `seconds`. `action` describes the message."""

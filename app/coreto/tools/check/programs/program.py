@@ -115,7 +115,7 @@ class Program:
         return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
 
     def exit_reason(self) -> str:
-        """Return why the program has exited by itself, or an empty string if it has not."""
+        """Return the reason for an unexpected exit, or an empty string if there was none."""
         if self.is_alive or self._was_stopped_by_checker:
             return ""
         self._reader.join(END_SECONDS)
@@ -171,7 +171,7 @@ class Program:
         self._tree.kill()
 
     def _read(self) -> None:
-        """Record the program's output until it ends, and then its exit. The recorder sets the time of each entry."""
+        """Record the program's output until EOF, then record its exit. The recorder timestamps each entry."""
         self._is_start_over.wait()
         if not self._has_started:
             return

@@ -116,8 +116,8 @@ class CheckRecorder:
         self._step_start = _StepStart(len(self._entries), self.now, self._meter.seconds)
 
     def drop_step(self) -> None:
-        """Remove the actions of the current step, before it is repeated or given up. The messages stay: they were
-        really sent."""
+        """Discard the current step's actions before it is retried or abandoned. Keep its messages, since they were
+        actually sent."""
         with self._lock:
             first = self._step_start.entry_count
             self._entries[first:] = [

@@ -28,7 +28,7 @@ SECOND_SERVER = "servidor-b"
 
 
 class ReferenceSteps:
-    """The steps of one check."""
+    """Runs the test steps for a student's reference."""
 
     def __init__(self, reference: ProgramCaller, recorder: CheckRecorder) -> None:
         self._reference = reference
@@ -72,7 +72,8 @@ class ReferenceSteps:
             self._expect(FIRST_SERVER, SECOND_SERVER)
 
     def _expect(self, *names: str) -> bool:
-        """Send heartbeats for these servers, and record the list that follows; return whether it has all of them."""
+        """Send heartbeats for these servers, then request and record the server list. Return whether they are all
+        listed."""
         for attempt in range(LIST_ATTEMPTS):
             for name in names:
                 if attempt:  # if the checker was stalled, the reference may legitimately have removed the server

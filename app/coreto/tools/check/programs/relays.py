@@ -33,14 +33,15 @@ from coreto.wire.services import Shape
 REQUEST_SECONDS = 0.01
 """Pause after each request, so that a bot without pauses does not fill the record."""
 CLOCK_LEAD = 100_000
-"""How far ahead of all others the taps set a Lamport timestamp."""
+"""The amount by which a tap advances a Lamport timestamp, to put it ahead of all others."""
 
 
 class Interference:
-    """What the taps do to the next messages. A step sets a field, and a tap reads it in its own thread.
+    """The faults that the taps inject into upcoming messages. Steps set the fields, and each tap reads them from its
+    own thread.
 
-    The tap resets `hides_channels`, `refuse_next`, `withhold_next` and `drop` once it has acted on them. `repeat` and
-    `lead` hold the token of one test message, so they too act only on that message.
+    A tap resets `hides_channels`, `refuse_next`, `withhold_next` and `drop` after applying them. `repeat` and `lead`
+    hold a test message's token, so they affect only that message.
     """
 
     def __init__(self, dialect: Dialect = PLAIN, *, translates: bool = True) -> None:
@@ -104,8 +105,8 @@ class RequestTap(Worker):
             self._reply(route, reply)
 
     def _with_clock_ahead(self, reply: bytes) -> bytes:
-        """Add `CLOCK_LEAD` to the Lamport timestamp of the reply to a bot's `channel`. A bot gets such a reply only
-        once, so the value must be high enough for its very next request to show whether it has adopted it."""
+        """Add `CLOCK_LEAD` to the Lamport timestamp in the reply to a bot's `channel` request. The bot gets only one
+        such reply, so the jump must be large enough to be obvious in its next request."""
         self._channel_creator = b""
         service, data = read_reply(reply)
         if not isinstance(data.get("clock"), int):
@@ -113,7 +114,8 @@ class RequestTap(Worker):
         return write(self._shape, service, data, data["clock"] + CLOCK_LEAD, time.time())
 
     def _from_program(self, frames: Frames) -> None:
-        """Record a request. Then withhold it, answer it here, or forward it with the assignment's names."""
+        """Record a request, then withhold it, reply directly, or translate it to the assignment's names and forward
+        it."""
         interference = self._interference
         has_delimiter = len(frames) > 2 and frames[1] == DELIMITER
         route = frames[:2] if has_delimiter else frames[:1]
@@ -134,7 +136,7 @@ class RequestTap(Worker):
         )
         if interference.hides_channels and service == "channel":
             interference.hides_channels = False
-            if interference.translates:  # so the server is Coreto's, whose reply `_with_clock_ahead` can read
+            if interference.translates:  # implies Coreto's own server, whose reply `_with_clock_ahead` can parse
                 self._channel_creator = frames[0]
                 self._shape = read(translated).shape
         if is_withheld:
@@ -230,7 +232,8 @@ class PublicationTap(Worker):
             send(self._frontend, publication.frames)
 
     def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
-        """Return a publication in the client's dialect, with the lead added if it is the chosen one."""
+        """Convert a publication to the client's dialect. If it matches `Interference.lead`, also advance its Lamport
+        timestamp."""
         interference = self._interference
         lead = CLOCK_LEAD if interference.lead and interference.lead in frames[-1] else 0
         if not lead and interference.dialect.publications == PLAIN.publications:

@@ -55,7 +55,7 @@ class Recipe(msgspec.Struct, frozen=True):
 
 
 class CheckJob(msgspec.Struct, frozen=True):
-    """The description of one check."""
+    """The settings for a program check: which program to run, and which rules to evaluate."""
 
     kind: Kind
     program: Recipe

@@ -33,7 +33,7 @@ _CLOCK_LIMIT = 2**31
 
 
 class RequestStyle(NamedTuple):
-    """How requests are written."""
+    """The encoding, timestamp type and field names to use in requests."""
 
     encoding: Encoding = "msgpack"
     timestamp: TimestampKind = "float"
@@ -78,7 +78,7 @@ class RequestSender:
 
     @property
     def _lacks_reply(self) -> bool:
-        """Whether `last_exchange` holds only the request."""
+        """Whether the latest request is still unanswered."""
         return len(self.last_exchange) == 1
 
     def ask(self, service: str, /, *, jump: int = 0, **data: object) -> DecodedFrame | None:
@@ -110,7 +110,7 @@ class RequestSender:
     def ask_raw(
         self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False
     ) -> DecodedFrame | None:
-        """Send raw bytes; return the reply, or None if none arrives in time, or before `is_hopeless` returns True."""
+        """Send raw bytes and return the reply. Return None on timeout, or as soon as `is_hopeless` returns True."""
         self.collect()
         self._number += 1
         self.last_exchange = (self._record(raw, self._number, sent=False),)

@@ -112,13 +112,13 @@ def restrict_process() -> list[str]:
 
 
 def in_own_thread(work: Callable[[], Result]) -> Result:
-    """Call `work` in a new thread, whose namespaces it may change."""
+    """Call `work` in a new thread, so that it can switch namespaces without affecting the caller."""
     with ThreadPoolExecutor(1, "coreto-enclosure") as thread:
         return thread.submit(work).result()
 
 
 def leave_namespaces(flags: int) -> None:
-    """Move this thread into new namespaces, and verify that; raise `EnclosureError` if it is still in the old ones."""
+    """Move this thread into new namespaces. Raise `EnclosureError` if the move did not take effect."""
     _require_enclosure()
     names = {MOUNTS: "mnt", HOST_NAME: "uts", NETWORK: "net"}
     links = [Path("/proc/thread-self/ns", name) for flag, name in names.items() if flags & flag]
@@ -180,8 +180,8 @@ def _require_enclosure() -> None:
 
 
 def _hidden_paths(texts_with_paths: Iterable[str]) -> list[Path]:
-    """Return the existing direct children of hidden folders that these strings refer to. For example,
-    `/tmp/env/bin/python` gives `/tmp/env`."""
+    """Return the existing paths that these strings mention and the sandbox would hide. Each is truncated to one level
+    below the hidden folder: `/tmp/env/bin/python` gives `/tmp/env`."""
     pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
     return sorted(
         {path for text in texts_with_paths for match in pattern.findall(text) if (path := Path(match)).exists()}
@@ -226,8 +226,8 @@ def _kernel_version() -> tuple[int, ...]:
 
 
 def _limit_tasks() -> bool:
-    """Limit the number of threads; return False if the system does not allow that. Linux does not apply the usual limit
-    to root. So for root, limit the number of available process ids instead: each thread needs one."""
+    """Limit the number of threads; return False if that isn't possible. Linux exempts root from the usual limit, so for
+    root, cap the number of process ids instead (each thread needs one)."""
     if sys.platform != "linux":
         return False
     import resource

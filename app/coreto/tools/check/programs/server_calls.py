@@ -45,11 +45,11 @@ class _Failure(NamedTuple):
 
     evidence: tuple[ProgramMessage, ...]
     details: dict[str, str]
-    """`said` is the refusal, or else the last error on the screen. `ended` is why the program has exited, if so."""
+    """`said` is the rejection message or the last error printed. `ended` is the exit reason, if the program exited."""
 
     @property
     def is_unanswered(self) -> bool:
-        """Whether the evidence holds only the request."""
+        """Whether the request got no reply."""
         return len(self.evidence) == 1
 
 
@@ -180,8 +180,8 @@ class ProgramCaller:
     def _try_other_styles(self, service: str, data: dict[str, object]) -> bool:
         """Return whether the program accepts a request in any other style.
 
-        A success need not be due to the style: the program may just have finished starting. So the original style is
-        tried once more, and the new one is kept only if that fails again.
+        A retry may succeed simply because the program has finished starting. To rule that out, try the original style
+        once more, and switch styles only if it still fails.
         """
         sender = self.sender
         original_style = sender.style

@@ -31,10 +31,10 @@ REFUSED_CONNECTIONS_MIN = 2
 
 
 class CopyHooks(NamedTuple):
-    """How the copies are started and reached; each function takes the number of a copy."""
+    """Callbacks for starting and connecting to server copies. Each takes the copy's number."""
 
     launch: Callable[[int, int], Program]
-    """Starts a copy. The second number is that of the copy whose files it uses."""
+    """Starts a copy. The second argument selects which copy's files to use."""
     is_connected: Callable[[int], bool]
     """Whether a copy is connected to the broker."""
     connect: Callable[[int, str], object]
@@ -75,8 +75,8 @@ class ServerCopies:
         dial_deadline = None
 
         def is_settled(_record: object) -> bool:
-            """Return whether the copy is connected, has exited, or needs to share a host. Meanwhile, dial it once it
-            has listened on a port of the broker for `OWN_PORT_SECONDS`."""
+            """Return whether the copy has connected, has exited, or needs a shared host. If it has been listening on a
+            broker port for `OWN_PORT_SECONDS`, also connect the broker to it."""
             nonlocal dial_deadline
             if (address := self._listening_address(number, program)) and number not in self._dialled:
                 dial_deadline = dial_deadline or recorder.deadline(OWN_PORT_SECONDS)
@@ -106,7 +106,8 @@ class ServerCopies:
         )
 
     def _wants_loopback(self, program: Program) -> bool:
-        """Whether a copy on its own host keeps failing to connect, although no program has looked up any name."""
+        """Whether a copy on a separate host seems to expect its peers at 127.0.0.1: its connections keep being refused,
+        and no program has made a DNS lookup."""
         network = self.network
         return bool(
             network
@@ -116,7 +117,8 @@ class ServerCopies:
         )
 
     def _listening_address(self, number: int, program: Program) -> str:
-        """Return the address at which a copy on its own host listens on a port of the broker, or an empty string."""
+        """If a copy on a separate host is listening on a broker port, return that address; otherwise an empty
+        string."""
         network = self.network
         if network is None or not network.uses_separate_hosts:
             return ""

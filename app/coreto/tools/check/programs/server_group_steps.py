@@ -180,8 +180,8 @@ class ServerGroup:
     def keep_busy(self, seconds: float, condition: Callable[[ProgramRecord], object], *, messages: int) -> bool:
         """Send messages to all copies until `condition` returns a true value; return False if that takes too long.
 
-        The assignment ties heartbeats and time requests to the number of client messages, so an idle server may do
-        nothing. Each copy first gets up to `messages` without a pause, and then slower ones for `seconds`.
+        Heartbeats and time requests are triggered by client messages, so an idle server may never send them. Send each
+        copy a burst of up to `messages` messages, then continue at a slower rate for up to `seconds`.
         """
         recorder = self._recorder
         for _message in range(messages):
@@ -198,7 +198,7 @@ class ServerGroup:
         return True
 
     def has_in_history(self, caller: ProgramCaller, token: str) -> bool:
-        """Whether a server returns a message for `history`, a service that the assignment does not require."""
+        """Whether the server's reply to `history`, an optional service, includes the message with this token."""
         reply = caller.ask_unspecified(
             caller.sender.encode_request("history", {"channel": self.channel}, caller.sender.clock)
         )
@@ -221,7 +221,7 @@ class ServerGroup:
 
 
 class GroupSteps:
-    """The steps that need several copies."""
+    """The test steps that need several server copies: replication, clock synchronisation and election."""
 
     def __init__(self, group: ServerGroup, recorder: CheckRecorder, job: CheckJob) -> None:
         self._group = group
@@ -233,7 +233,7 @@ class GroupSteps:
     # Replication.
 
     def test_replication(self) -> None:
-        """Write to the first copy, and record what the others still lack after a while."""
+        """Write to the first copy, wait for replication, and record any data missing from the other copies."""
         group = self._group
         group.restart_exited()
         if len(group.callers) > 1:
@@ -242,7 +242,8 @@ class GroupSteps:
             self._recorder.record_action("spread", **gap, doubt=group.reason_for_doubt(refused_before))
 
     def miss_a_write(self) -> None:
-        """If replication works, write while the last copy is down, and record what it lacks after its restart."""
+        """Write while the last copy is down, restart it, and record any data it is missing. Skipped if replication
+        doesn't work."""
         group = self._group
         spread = self._recorder.snapshot().actions("spread")
         if spread and not spread[-1].details["missing"]:
@@ -266,13 +267,13 @@ class GroupSteps:
                 self._recorder.record_action("shares files")
 
     def _write_and_find_gap(self, others: Sequence[int], seconds: float) -> dict[str, str]:
-        """Write to the first copy, start the copies that are down, and return what one of `others` still lacks.
+        """Write to the first copy, restart any copies that are down, and report data missing from one of `others`.
 
-        A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once. It is
-        not repeated if a copy was down, since that copy must get the very write that it has missed.
+        A copy may miss the first write because its SUB socket isn't connected yet, so retry once. Don't retry if a copy
+        was down: the test is whether it recovers the write that it missed.
 
-        The result has the details of an action: `missing` is "channels", "users", "messages" or empty, `copy` is the
-        copy that lacks it, and `name` the name or token that was written.
+        Return the details for an action: `missing` is "channels", "users", "messages" or empty, `copy` is the affected
+        copy, and `name` is the name or token that was written.
         """
         group = self._group
         recorder = self._recorder
@@ -386,8 +387,9 @@ class GroupSteps:
     def kill_coordinator(self) -> None:
         """Kill the coordinator, and record the announcements that follow.
 
-        An announcement from before the last copy started may be out of date, and there may be none at all. The
-        likeliest copies are then killed first. If nothing is announced, they are restarted, and the others are killed.
+        The coordinator may be unknown, because none was announced or the announcement predates the last copy's startup.
+        In that case, kill the most likely candidates first. If no announcement follows, restart them and kill the
+        others.
         """
         group = self._group
         recorder = self._recorder
@@ -425,7 +427,7 @@ class GroupSteps:
         )
 
     def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[ProgramMessage]]:
-        """Return the names of the killed copies, and the publications that name another coordinator afterwards."""
+        """Kill `victims` and wait for an election. Return their names and the announcements of a new coordinator."""
         group = self._group
         recorder = self._recorder
         killed = [group.name_of(number) for number in victims]
@@ -457,8 +459,9 @@ class GroupSteps:
         return killed, bare_names[-1:]
 
     def _wait_for_stable_coordinator(self, since: float) -> None:
-        """Wait until no other name is announced for `SETTLE_SECONDS`. `since` is the time of the kill, or 0 before it.
-        After a kill, each wait begins with enough messages to make every copy ask the coordinator for the time."""
+        """Wait until the announced coordinator stays the same for `SETTLE_SECONDS`. `since` is the time of the kill, or
+        0 if there hasn't been one. After a kill, send enough messages before each wait to make every copy ask the
+        coordinator for the time."""
         for _round in range(SETTLE_ROUNDS):
             coordinator = self._announced_coordinator()
             round_start = self._recorder.now

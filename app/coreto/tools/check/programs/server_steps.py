@@ -39,7 +39,7 @@ SAVE_SECONDS = 12.0
 
 
 class ServerSteps:
-    """The steps of one check."""
+    """Runs the test steps for a student's server."""
 
     def __init__(self, group: ServerGroup, recorder: CheckRecorder, job: CheckJob) -> None:
         self._group = group
@@ -88,7 +88,7 @@ class ServerSteps:
         self._recorder.record_action("working")
 
     def _publish(self) -> None:
-        """Send a burst of messages to the channel, and a direct one, and give each the time to be published."""
+        """Send a burst of channel messages and one direct message, and wait for them to be published."""
         if not self._publishes:
             return
         group = self._group
@@ -149,7 +149,7 @@ class ServerSteps:
         recorder.record_action("listened", seconds=f"{seconds:.0f}", doubt=group.reason_for_doubt(refused_before))
 
     def _restart_all(self) -> None:
-        """Write, give the server time to save, stop all copies, and see what the first one still has."""
+        """Write data, wait for it to be saved, restart all copies, and check that the first copy still has the data."""
         group = self._group
         first = self._first
         recorder = self._recorder
@@ -173,8 +173,8 @@ class ServerSteps:
             recorder.pause(1.0)
             lost_kind = self._first_incomplete_list()
         evidence = first.sender.last_exchange
-        # A message that is in no file counts as lost, with two exceptions. If it was never readable but the files have
-        # changed, they may hold it in another form. And the server may return it for `history`.
+        # A message not found on disk counts as lost, unless the server returns it for `history`, or it may be stored in
+        # an unreadable format (it was never found, but the files changed).
         if not lost_kind and token and not is_on_disk(root, token) and (was_saved or not has_grown):
             lost_kind = "" if group.has_in_history(first, token) else "messages"
         doubt = next((line for line in screen.splitlines() if is_environment_error(line)), "") or _looked_up_database(

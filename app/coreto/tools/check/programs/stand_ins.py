@@ -172,7 +172,8 @@ class StandInBroker:
         self._front.close()
 
     def _relay(self) -> None:
-        """Pass each waiting request to the next copy that the checker is not asking, and collect the replies."""
+        """Forward each pending request to the next copy that isn't busy with a checker request, and collect the
+        replies."""
         for frames in receive_all(self._front, DRAIN_MAX):
             for _attempt in range(len(self.senders)):
                 sender = self.senders[next(self._turns)]
@@ -183,7 +184,7 @@ class StandInBroker:
 
 
 class PacketSniffer:
-    """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
+    """Captures the packets that reveal each copy's name and whether the copies synchronise their clocks."""
 
     def __init__(self, is_with_reference: Callable[[TcpSegment], bool]) -> None:
         """`is_with_reference` uses a packet's addresses to identify traffic to or from the reference. The record can't
@@ -199,7 +200,7 @@ class PacketSniffer:
             self._times.append(packet.payload)
 
     def name_at(self, address: str, record: ProgramRecord) -> str:
-        """Return the name with which the host at `address` has last asked for a rank, or an empty string."""
+        """Return the server name in the latest rank request from `address`, or an empty string."""
         payloads = [packet.payload for packet in self._ranks if packet.source == address]
         for message in reversed(record.messages("reference", sent=True)):
             if any(message.frames[-1] in payload for payload in payloads):

@@ -56,7 +56,8 @@ def take_steps(job: CheckJob, steps: Iterable[CheckStep], recorder: CheckRecorde
 
 
 def _run_until_certain(job: CheckJob, step: CheckStep, recorder: CheckRecorder) -> None:
-    """Run a step if a wanted rule needs it. Repeat it if one of its rules did not pass while the computer was busy."""
+    """Run a step if a selected rule needs it. Retry if the computer was busy and one of the step's rules did not
+    pass."""
     concerned = tuple(needed_rules(job).intersection(step.rules))
     if step.rules and not concerned:
         return

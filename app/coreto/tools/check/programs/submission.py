@@ -33,7 +33,7 @@ class SubmissionError(Exception):
 
 
 class ProgramSection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One program of a group."""
+    """The section of `check.toml` that describes one program."""
 
     run: str | tuple[str, ...]
     build: str | tuple[str, ...] = ""
@@ -42,14 +42,14 @@ class ProgramSection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     type: tuple[tuple[str | int, ...], ...] = ()
 
     def recipe(self, folder: Path) -> Recipe:
-        """Return how to run this program."""
+        """Return the `Recipe` for building and running this program."""
         env = {name: str(value) for name, value in self.env.items()}
         answers = tuple(tuple(map(str, row)) for row in self.type)
         return Recipe(split_command(self.run), str(folder), env, answers, split_command(self.build))
 
 
 class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The programs of a group."""
+    """The parsed contents of a group's `check.toml`."""
 
     client: ProgramSection | None = None
     server: ProgramSection | None = None

@@ -74,7 +74,7 @@ def _glued_options(lines: Sequence[str]) -> dict[str, str]:
 
 
 class Typist:
-    """Answers the questions of one running program."""
+    """Chooses the input to type at a running program's prompts."""
 
     def __init__(self, script: Sequence[Sequence[str]], placeholders: Mapping[str, str]) -> None:
         """`script` lists the prompts, each with its answers in order."""
@@ -112,7 +112,8 @@ class Typist:
         return answers.pop(0) if len(answers) > 1 else answers[0]
 
     def _guessed_answer(self, screen: str, goal: Goal) -> str | None:
-        """Answer the last line that is a menu or a known question; without one, type a command or a plain line."""
+        """Answer the last menu or recognised prompt on screen. If there is none, return a command or a plain chat
+        message."""
         self._read_menu(screen)
         lines = [line.strip() for line in screen.splitlines() if line.strip()]
         for line in reversed(lines):  # a publication may have been printed after the question
@@ -131,8 +132,8 @@ class Typist:
         return None if self._menu or open_question(screen) else self._plain_line(goal)
 
     def _choose(self, goal: Goal) -> str | None:
-        """Return the menu's option for a goal; None if it was already typed for this goal. If the menu has no such
-        option, return a plain line, unless the menu expects a number or a letter."""
+        """Return the menu option for a goal, or None if it has already been typed. If no option matches, fall back to a
+        plain chat message, unless the menu expects a number or a letter."""
         option = self._option(goal)
         if option is None:
             return None if any(answer.isalnum() for answer in self._menu.values()) else self._plain_line(goal)
@@ -146,7 +147,8 @@ class Typist:
         return {"write": "{text}", "direct": "@{other} {text}"}.get(goal)
 
     def _read_menu(self, screen: str) -> None:
-        """Remember the options and commands on the screen, if there are several and one of them serves any goal."""
+        """Remember the menu options and commands on screen, provided there are several and at least one matches a
+        `Goal`."""
         lines = [line.strip() for line in screen.splitlines()]
         options = {match[2].strip(): match[1] for line in lines if (match := _OPTION.match(line))}
         options |= _glued_options([line for line in lines if line])
@@ -192,7 +194,8 @@ class Typist:
         return placeholder
 
     def _number_of(self, placeholder: str, lines: Sequence[str]) -> str:
-        """Return the number of the answer in a list on the screen, or the answer itself if there is no such list."""
+        """If a numbered list on screen contains the placeholder's value, return its number. Otherwise return the
+        placeholder."""
         options = (match for line in lines if (match := _OPTION.match(line)))
         return next(
             (match[1] for match in options if match[2].strip() == fill_placeholders(placeholder, self._placeholders)),

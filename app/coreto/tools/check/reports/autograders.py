@@ -43,7 +43,7 @@ def xml_text(text: str) -> str:
 
 
 def junit_xml(suites: Iterable[Suite]) -> str:
-    """A wrong case becomes a failure, and one without a verdict becomes an error."""
+    """Return the suites as JUnit XML. A `wrong` result becomes a failure, and a missing verdict becomes an error."""
     lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
     for suite in suites:
         name = xml_text(f"{suite.group} {suite.kind}".strip())
@@ -72,9 +72,10 @@ def _test_case(case: Case, suite_name: str) -> str:
 
 
 def gradescope_json(suite: Suite, weights: Mapping[str, float], incomplete_warning: str) -> str:
-    """A case that was not judged gets no score.
+    """Return a suite as Gradescope's results.json. Cases without a verdict get no score.
 
-    Gradescope rejects such a file unless it has a total. So the total is that of the other cases, with the warning.
+    If any score is missing, Gradescope requires an explicit total, so add the sum of the remaining scores and
+    `incomplete_warning`.
     """
     tests = [_gradescope_test(case, weights[case.number]) for case in suite.cases if case.number in weights]
     grade = grade_of({case.number: case.result for case in suite.cases}, weights)

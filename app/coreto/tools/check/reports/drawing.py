@@ -56,7 +56,8 @@ def events_of(report: CheckReport) -> list[Event]:
 
 
 def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
-    """Return a space-time diagram of a verdict's moment as SVG, or an empty string if it has none."""
+    """Return an SVG space-time diagram of the messages around a verdict, or an empty string if there is nothing to
+    draw."""
     if isinstance(report, SystemReport):
         return report.pictures.get(verdict.rule, "")
     if not verdict.messages:
@@ -67,7 +68,7 @@ def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
 
 
 def with_pictures(report: SystemReport, events: Sequence[Event], start_time: float) -> SystemReport:
-    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at
+    """Add a diagram to the report for each verdict that is not `ok`. `events` come from the replay, which starts at
     `start_time`."""
     drawable = [
         verdict
@@ -111,16 +112,20 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], start_time: fl
 def _labelled(event: Traced, *, is_cited: bool) -> Traced:
     """Label an event with its message's Lamport timestamp, and with `MARK` if the verdict cites it.
 
-    A broker has no clock, so its events would otherwise show no value, yet the verdict may be about the one it
-    forwards.
+    A broker has no clock, so its events would otherwise show no timestamp, even when the verdict is about a timestamp
+    that it forwarded.
     """
     clock = event.stamp if isinstance(event, Sent) else event.clock
     return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
 
 
 def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) -> dict[str, Sent]:
-    """Return the cited messages, what they caused, and their neighbours between the same programs. If nothing is cited,
-    the verdict is about something that did not happen: return what the servers did instead, each kind once."""
+    """Select the messages to draw: the cited ones, the messages they caused, and nearby messages between the same
+    programs.
+
+    A verdict that cites no messages is about something that failed to happen. In that case, return one example of each
+    kind of message that the servers did send.
+    """
     cited_messages = [message for message in sent if message.message in cited]
     if cited_messages:
         routes = {frozenset((message.lane, message.peer)) for message in cited_messages}

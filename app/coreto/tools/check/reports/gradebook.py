@@ -79,8 +79,8 @@ class Gradebook:
         self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._undecided_groups]
 
     def decide(self, name: str, result: DecisionResult, remarks: Mapping[str, str]) -> None:
-        """Save one result for several rules of the group `name`. `remarks` has each rule with the teacher's remark.
-        Raise `KeyError` if there is no such group or rule, and `DecisionsError` if the decision cannot be saved."""
+        """Save the teacher's result for several rules of the group `name`. `remarks` maps each rule to the teacher's
+        comment. Raise `KeyError` for an unknown group or rule, and `DecisionsError` if saving fails."""
         group = {group.name: group for group in self._undecided_groups}[name]
         checked_results = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
         add_decisions(
@@ -90,8 +90,8 @@ class Gradebook:
         self.read()
 
     def correct(self, name: str, key: str, meaning: str | None) -> None:
-        """Save the meaning of the row `key` in the reading of the group `name`; None takes a correction back. Raise
-        `KeyError` for an unknown group, row or meaning, and `DecisionsError` if the correction cannot be saved."""
+        """Save the teacher's correction to the inferred meaning `key` for the group `name`. A `meaning` of None revokes
+        the correction. Raise `KeyError` for an unknown group, key or meaning, and `DecisionsError` if saving fails."""
         system = {group.name: group.system for group in self._undecided_groups}[name]
         if system is None or meaning not in {row.key: (None, *row.choices) for row in system.reading}[key]:
             raise KeyError(meaning)
@@ -111,7 +111,8 @@ class Gradebook:
     def _judged_again(self, group: GroupResults, corrections: Corrections) -> GroupResults:
         """Re-evaluate a group's saved record with corrections.
 
-        A changed verdict loses its diagram: redrawing needs a full replay, and the teacher is waiting.
+        Verdicts that change lose their diagrams, because redrawing needs a full replay, which is too slow for
+        interactive use.
         """
         if group.system is None:
             return group

@@ -18,8 +18,8 @@ FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": 
 
 
 class RuleDescription(msgspec.Struct, frozen=True):
-    """A rule in the reader's language. `rule` is its number, `part` the parts of the assignment that it belongs to,
-    `do` the advice, `result` the usual result if it is broken, and `demands` the assignment's sentences."""
+    """A rule's translated description. `rule` is its number, and `part` names the assignment parts it belongs to. `do`
+    is the advice, `result` is the default result for a violation, and `demands` quotes the requirements."""
 
     rule: str
     title: str
@@ -51,7 +51,8 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
 
 
 def _description(rule: AnyRule, editions: Sequence[Edition], last: Edition) -> RuleDescription:
-    """Describe a rule with its requirements in all `editions`, and with its part in the edition `last`."""
+    """Describe a rule, quoting its requirements from all `editions`. The assignment part comes from the edition
+    `last`."""
     demands = [edition.cite(demand) for edition in editions for demand in rule.demands if demand in edition.demands]
     why = _(rule.why) if rule.why else ""
     fix = _(rule.advice) if rule.advice else ""

@@ -68,13 +68,13 @@ def group_page(group: GroupResults, weights: tables.Weights | None = None) -> st
 
 
 def index_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
-    """Return the table, with a link to each group's page."""
+    """Return a page with the class's results table and a link to each group's page."""
     table = class_table(groups, weights, lambda group: quote(group.page))
     return document(_("Class results"), tag("h1", _("Class rules")) + table + class_notes(groups))
 
 
 def folder_page(groups: Sequence[GroupResults], weights: tables.Weights) -> str:
-    """Return one document: the table, then every report."""
+    """Return a single page with the class's results table followed by every report."""
     parts = [tag("h1", _("Class results")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
     parts += [_group_heading(group, weights) + group_body(group, card) for group in groups]
     return document(_("Class results"), "".join(parts))
@@ -131,7 +131,7 @@ def _explanation(verdict: AnyVerdict, report: Report | None) -> str:
 
 
 def _is_decided_by_teacher(verdict: AnyVerdict) -> bool:
-    """When the teacher's decision replaces `result`, the checker's own result is kept in `checked`."""
+    """Whether the teacher has overridden this verdict. If so, `checked` holds the checker's original result."""
     return bool(verdict.checked)
 
 
@@ -164,9 +164,9 @@ def grade_sentence(grade: Grade | None) -> str:
 
 
 def group_body(group: GroupResults, write_card: Card, *, with_untried: bool = False) -> str:
-    """Return a group's notes and reports. A note that only repeats a cause from a report is left out.
+    """Render a group's notes and reports, omitting notes that repeat a cause given in a report.
 
-    `with_untried` also shows the rules that could not be tried, and that the teacher has not decided.
+    With `with_untried`, also show the untested rules that still await the teacher's decision.
     """
     reports = group.every_report()
     reported_causes = []
@@ -196,8 +196,8 @@ def _reading(report: SystemReport | None) -> str:
 
 
 def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
-    """Render the reading as a table, uncertain rows first. `correction` returns the HTML control for correcting a
-    row."""
+    """Render the inferred message meanings as a table, uncertain rows first. `correction` returns the HTML control for
+    correcting a row."""
     heads = (_("message or container"), _("example"), _("read as"), _("to correct it"))
     lines = [
         f'<tr class="basis-{row.basis}">'
@@ -212,7 +212,8 @@ def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow],
 
 
 def _is_proven_by_behaviour(row: ReadingRow) -> bool:
-    """Whether the system's behaviour has shown the row's meaning. Others are guessed, unknown or set by hand."""
+    """Whether the row's meaning was confirmed by the system's behaviour, rather than guessed, unknown or set
+    manually."""
     return row.basis == "shown"
 
 

@@ -1,7 +1,7 @@
-"""Formats a system's reading for the text and HTML reports.
+"""Formats the inferred meanings of a system's messages for the text and HTML reports.
 
-The reading is the table of inferred message meanings (see `system.reading`). Each row has a key such as
-`kinds/client/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` (the logical clock's field). Its *basis* is the
+The table of these meanings is called the *reading* (see `system.reading`). Each row has a key such as
+`kinds/client/entrar`, `replies/feito`, `roles/srv-1`, or `lamport/` (the logical clock's field). A row's *basis* is the
 source of its meaning; "shown" means that the traffic confirmed it.
 """
 
@@ -92,8 +92,8 @@ def how_to_correct() -> str:
 
 
 def reading_lines(report: SystemReport) -> Iterator[str]:
-    """Yield the reading as text. Only uncertain rows get an example and a correction line; the HTML report has them
-    all."""
+    """Yield the table of inferred meanings as text. Unlike the HTML report, this gives an example and a correction line
+    only for uncertain rows."""
     rows = [row for row in report.reading if row.example or row.basis != "shown"]
     if not rows:
         return

@@ -83,7 +83,7 @@ def folder_lines(groups: Sequence[GroupResults], weights: Weights) -> Iterator[s
 
 
 def points_text(grade: Grade | None) -> str:
-    """Return a grade such as `21 / 30`, or with its range."""
+    """Format a grade, such as `21 / 30`. The score is shown as a range while any rule is undecided."""
     if grade is None:
         return ""
     span = f"{number_text(grade.certain)}\u2013{number_text(grade.possible)}"
@@ -106,8 +106,8 @@ def subjects(groups: Sequence[GroupResults]) -> list[Subject]:
 
 
 def folder_csv(groups: Sequence[GroupResults], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
-    """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
-    the columns and the numbers of the first release that had this table."""
+    """Return the results table as CSV. `excel` formats it for a spreadsheet, with translated headings. `older` uses the
+    columns and values from the table's first release."""
     rules = rules_in(groups)
     first_rules = OLDER_FIRST_RULES if older else FIRST_RULES
     name, *totals = _HEADINGS
@@ -137,7 +137,7 @@ def _cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
 
 
 def _older_cells(group: GroupResults, weights: Weights) -> dict[str, Cell]:
-    """Return the cells that differ in the first release's table: it had a number in every row, and no rule C17."""
+    """Return the cells that differ in the legacy CSV format, which has numbers in every row and ignores rule C17."""
     results = {rule: result for rule, result in group.results().items() if rule != "C17"}
     all_results = list(results.values())
     return {
@@ -194,7 +194,7 @@ def legend(groups: Sequence[GroupResults]) -> Iterator[str]:
 
 
 def remarks(group: GroupResults) -> list[str]:
-    """Return a group's notes, without those that explain a rule which the teacher has since decided."""
+    """Return a group's notes, except those about rules that the teacher has since overridden."""
     decided_prefixes = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
     notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
     notes = [note for note in notes if not note.startswith(decided_prefixes)]
@@ -226,8 +226,7 @@ def rules_in(groups: Sequence[GroupResults]) -> list[str]:
 
 
 def _not_ok(group: GroupResults) -> str:
-    """List a group's rules by their result, as in `✗ P23  ? P11 P12`. A rule that is `ok` is listed only if the teacher
-    has decided that."""
+    """List a group's rules by result, as in `✗ P23  ? P11 P12`. Omit `ok` results unless the teacher set them."""
     lists = []
     for result in sorted(RESULTS, key=lambda result: result == "ok"):
         verdicts = (

@@ -1,4 +1,4 @@
-"""Writes the report on a program or a system as text: what stopped, the broken rules, their evidence, and the fix."""
+"""Formats a program or system report as text: unexpected stops, failed rules, evidence and suggested fixes."""
 
 from __future__ import annotations
 
@@ -127,8 +127,8 @@ def hints_for(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tu
 
 
 def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
-    """Yield the messages and other lines that are the evidence for a verdict. The messages of a single program always
-    come with their bytes; those of a system only if the rule is about the format."""
+    """Yield a verdict's evidence: messages and other supporting lines. Program checks always include the raw message
+    bytes; system checks include them only for format rules."""
     if verdict.messages and isinstance(verdict.messages[0], ProgramMessage):
         yield from _field_lines(verdict)
     for message in verdict.messages:

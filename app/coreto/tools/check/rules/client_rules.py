@@ -205,8 +205,8 @@ def _increments_clock(record: ProgramRecord) -> Iterator[Violation]:
             )
             is_repeated = before.withheld and before.frames == after.frames
             yield Violation(sentence, (before, after), "clock", "differs" if is_repeated else None)
-    # A client may also take the reply's value without adding 1. Only the first reply is certainly far ahead of the
-    # client's clock; a client that ignores replies may reach the value of a later one by chance.
+    # Detect a client that copies the reply's timestamp without adding 1. Test only the first reply, which is known to
+    # be far ahead of the client's clock. Later replies could match by chance, even if the client ignores them.
     for earlier, later in list(_next_on_connection(calls))[:1]:
         request_clock = number_at(body_of(later.request))
         if earlier.reply and request_clock is not None and request_clock == number_at(body_of(earlier.reply)):
@@ -296,9 +296,10 @@ C6 = Rule(
 
 
 def _follows_publications(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that the client adopts the clock value of a publication, which the checker has set far ahead.
+    """Check that the client advances its clock after a publication with a much higher Lamport timestamp.
 
-    The action "lead shown" says that the client showed that publication, and sent a message after the time `since`.
+    The "lead shown" action records that the client displayed the publication and then sent a message after the time
+    `since`.
     """
     if record.actions("bot") and not record.actions("lead shown"):
         raise NotApplicableError  # a bot need not read publications
@@ -341,7 +342,7 @@ C7 = Rule(
 
 
 def _logs_in(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that the client logs in before it writes, and writes under that name."""
+    """Check that the client logs in before sending messages, and sends them under its login name."""
     names: set[str] = set()
     for message in _requests(record):
         content = meaning_of(message)
@@ -437,8 +438,8 @@ C9 = Rule(
 
 
 def bot_rounds(record: ProgramRecord) -> list[list[ProgramMessage]]:
-    """Return a bot's *rounds* while it was watched: each is a run of consecutive messages to the same channel. If the
-    bot picks the same channel twice, a round has two bursts."""
+    """Split a bot's observed messages into *rounds*: runs of consecutive messages to the same channel. If the bot picks
+    the same channel twice in a row, the round contains two bursts."""
     observations = record.actions("bot watched")
     since = record.client_start_time
     until = float("inf")

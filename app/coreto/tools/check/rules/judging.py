@@ -117,7 +117,8 @@ def _verdict(
 
 
 def _worst_violation(rule: ProgramRule, record: ProgramRecord, edition: Edition) -> Violation | None:
-    """Return the first violation that is wrong in this edition, or else the first that is only fragile or differs."""
+    """Return the first violation whose result is `wrong` in this edition. If there is none, return the first `fragile`
+    or `differs` violation."""
     remark = None
     for violation in rule.judge(record):
         if (violation.result or rule.result) != "wrong":

@@ -133,8 +133,11 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
 
 
 def applicable_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
-    """Return the rules that test one of this edition's requirements, plus advice whose `advice_for` is one of them.
-    Advice without `advice_for` is included if all its `needs` are. `rules` must be in dependency order."""
+    """Return the rules that apply to an edition. `rules` must be in dependency order.
+
+    A rule applies if it tests one of the edition's requirements. An advisory rule applies if the edition has its
+    `advice_for` requirement or, when that field is empty, if all the rules in its `needs` apply.
+    """
     applicable: dict[str, Rule[J_co]] = {}
     for rule in rules:
         has_occasion = rule.advice_for in edition.demands if rule.advice_for else applicable.keys() >= set(rule.needs)

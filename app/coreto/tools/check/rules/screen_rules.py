@@ -25,8 +25,8 @@ _RAW_BYTES = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 
 
 def is_raw(output: str) -> bool:
-    """Whether the output has the undecoded bytes of a message. An invalid or escaped character counts only if the
-    name of the field `timestamp` is there too."""
+    """Whether the output contains a message's raw bytes. Invalid or escaped characters count only if the field name
+    `timestamp` also appears."""
     return _RAW_BYTES.search(output) is not None and ("timestamp" in output or "<Buffer " in output or "[B@" in output)
 
 
@@ -84,8 +84,8 @@ def _shows_messages(record: ProgramRecord) -> Iterator[Violation]:
 
 
 def _printed_after(record: ProgramRecord, action: CheckerAction) -> str:
-    """Return what the client printed after an action, until it was started again or was sent a publication that it need
-    not show: one in another format, one for another user, or garbage."""
+    """Return the client's output after an action. Stop at the next restart, or at the next publication that the client
+    need not display (wrong format, wrong recipient or garbage)."""
     end_times = [
         later_action.time
         for name in ("started", "tried", "said aside", "garbage")
@@ -120,7 +120,7 @@ C10 = Rule(
 
 
 def _compares_topics(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that the client of `ana` does not show a message for `anabela` ("said aside")."""
+    """Check that a client logged in as `ana` does not display a message for `anabela` (the "said aside" action)."""
     action = record.actions("said aside")[-1]
     if action.details["token"] in record.output(action.time):
         sentence = _(
@@ -151,10 +151,10 @@ C11 = Rule(
 
 
 def _reports_errors(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that the client tells its user of a refused message, and keeps running."""
+    """Check that the client shows an error when a message is rejected, and keeps running."""
     action = record.actions("refused")[-1]
     output = record.output(action.evidence[0].time, action.time).replace(action.details["text"], "")
-    # A client may only print the server's reason. Its short words could be on the screen by chance.
+    # A client may print just the server's error text. Ignore short words, which could be on screen by chance.
     if not COMPLAINT.search(output) and not any(
         word in output for word in action.details["reason"].split() if len(word) > 6
     ):

@@ -45,7 +45,7 @@ def _answered_calls(record: ProgramRecord) -> list[tuple[RequestAndReply, Decode
 
 
 def _answers_everything(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that every valid request gets a reply. Ignoring an invalid one is only fragile."""
+    """Check that every valid request gets a reply. Failing to reply to an invalid request is reported as `fragile`."""
     for action in record.actions("unanswered"):
         sentence = _("There was no reply to the '{service}' request.", service=action.details["service"])
         demand = action.details["service"] if action.details["service"] in ("rank", "list", "heartbeat") else ""
@@ -90,8 +90,8 @@ S1 = Rule(
 
 
 def dialect_violations(record: ProgramRecord) -> Iterator[Violation]:
-    """Yield a violation for each valid request that a program refused, or accepted only with other names for its
-    fields, and for each reply that is not a MessagePack map with `service` and `data`."""
+    """Yield a violation for each valid request that the program rejected or accepted only with different field names.
+    Also yield one for each reply that is not a MessagePack map with `service` and `data`."""
     for action in record.actions("rejected"):
         sentence = _("The program rejected a valid '{service}' request: {said}", **action.details)
         yield Violation(sentence, action.evidence, "status", blocks=action.details["service"] != "message")
@@ -164,7 +164,8 @@ S2 = Rule(
 
 
 def _stamps_replies(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that each reply has a timestamp and a clock value above its request's, and each publication a clock."""
+    """Check that each reply has a `timestamp` and a higher `clock` than its request, and that each publication has a
+    `clock`."""
     for call, reply in _answered_calls(record):
         request_clock = number_at(body_of(call.request))
         reply_clock = number_at(reply)
@@ -203,8 +204,8 @@ S3 = Rule(
 
 
 def _refuses_impossible_requests(record: ProgramRecord) -> Iterator[Violation]:
-    """Check that the server refuses a message to an unknown channel or user. The assignment leaves open whether a
-    channel may be created twice, so accepting that has the result "differs"."""
+    """Check that the server rejects messages to unknown channels or users. The assignment doesn't say whether a channel
+    may be created twice, so accepting a duplicate channel is only reported as `differs`."""
     for action in record.actions("impossible"):
         if outcome_of(body_of(action.evidence[-1])):
             sentence = _("{what}: the reply reported success.", what=action.details["what"])
@@ -259,7 +260,8 @@ def _publishes(record: ProgramRecord) -> Iterator[Violation]:
             )
             yield Violation(sentence, (misrouted[0],), demand=demand, blocks=demand == "publish")
         elif len(delivered) <= len(tokens) / 2:
-            # A new PUB socket may lose its first messages, so losses below half are left to S6, which allows none.
+            # A new PUB socket may lose its first messages, so tolerate losing fewer than half. S6 checks that none are
+            # lost.
             sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
             yield Violation(sentence, demand=demand, blocks=demand == "publish")
         elif user.encode() not in b"".join(delivered[0].frames):

@@ -27,7 +27,7 @@ from coreto.tools.check.system.timeline import NEVER
 from coreto.tools.check.system.traffic import MARK, marks_in
 
 ECHOES_MIN = 3
-"""Replies count as echoes only if they have followed this many jumps of more than 1 in the requests' clock values."""
+"""To count as echoes, replies must match the requests' Lamport timestamps across this many jumps greater than 1."""
 
 
 class MessagePair(NamedTuple):
@@ -59,8 +59,8 @@ def _may_number_requests(facts: Facts) -> bool:
 
 
 def messages_with_unclear_clock(facts: Facts) -> list[Message]:
-    """Return the messages that may contain an unrecognised clock. Return nothing if they are rare: for at least one
-    program and message pattern, there must be more than 2, making up more than a tenth."""
+    """Return the messages that may contain an unrecognised clock, or nothing if such messages are rare. They are rare
+    unless, for some program and message pattern, there are more than two and they exceed 10% of the messages."""
     messages = [message for message in facts.clocked_messages if message.is_transparent]
     unclear_messages = [
         message for message in messages if facts.clock_of(message) is None and may_have_clock(facts, message)
@@ -72,10 +72,10 @@ def messages_with_unclear_clock(facts: Facts) -> list[Message]:
 
 
 def clock_jumps(facts: Facts) -> list[MessagePair]:
-    """Return each received message that was ahead of its receiver's clock, with a later message of that receiver.
+    """Pair each message that was ahead of its receiver's clock with a later message sent by that receiver.
 
-    Only these pairs show whether a program takes the maximum. If its previous message already had a higher value than
-    the received one, its next would be higher in any case.
+    Only these pairs show whether a program takes the maximum of the two clocks. If its own clock was already ahead, its
+    next timestamp would be higher either way.
     """
     pairs = [pair for pair in _causal_pairs(facts) if have_clocks(facts, pair) and not _is_quoted(facts, pair)]
     pairs += [pair for bot in facts.bots for pair in requests_after_publications(facts, bot)]
@@ -90,7 +90,7 @@ def clock_jumps(facts: Facts) -> list[MessagePair]:
 
 
 def may_have_clock(facts: Facts, message: Message) -> bool:
-    """Whether anything in a message could be a logical clock, however it is written."""
+    """Whether any value in a message could be a Lamport timestamp, in any representation."""
     kind = facts.meaning.kind(message.wire)
     candidate_leaves = [
         leaf
@@ -116,10 +116,10 @@ def clock_rises(facts: Facts, pair: MessagePair) -> bool:
 
 
 def requests_after_publications(facts: Facts, bot: str) -> Iterator[MessagePair]:
-    """Yield pairs of a publication whose clock value is far ahead of a bot's, and the bot's next request.
+    """Pair each publication that is far ahead of a bot's clock with the bot's next request.
 
-    A bot may read its subscriptions late, and then rightly sends a lower value. So a request with a lower value counts
-    only if the bot's log shows that it had printed the publication before.
+    A bot that hasn't read the publication yet may legitimately send a lower timestamp. Such a request therefore counts
+    only if the log shows that the bot had already printed the publication.
     """
     print_times = {mark: entry.time for entry in reversed(facts.log(bot)) for mark in MARK.findall(entry.text)}
     sent_marks = {call.mark for call in facts.calls_for("publish")}
@@ -195,8 +195,8 @@ def clock_setbacks(facts: Facts) -> list[MessagePair]:
 
 
 def paired_with_highest(facts: Facts, messages: list[Message]) -> list[MessagePair]:
-    """Pair each message with its author's highest-stamped earlier message. A restart resets the maximum, and a message
-    that is resent or goes to several servers counts once."""
+    """Pair each message with the earlier message from the same author that has the highest Lamport timestamp. A restart
+    resets the maximum. A message that is resent or sent to several servers counts once."""
     starts = {name: facts.starts_of(name) for name in {message.sender for message in messages}}
     highest_by_incarnation: dict[tuple[str, int], Message] = {}
     seen_bodies: set[tuple[str, bytes]] = set()
@@ -271,18 +271,18 @@ def posts_with_replies(facts: Facts) -> Iterator[MessagePair]:
 
 
 def _is_quoted(facts: Facts, pair: MessagePair) -> bool:
-    """Whether the first clock value is nested deeper than the second, and so belongs to a message that is quoted inside
-    another. The key `data` does not count as a level: the assignment's own messages have their fields under it."""
+    """Whether the first Lamport timestamp is nested deeper than the second, which means that it belongs to an embedded
+    message. `data` does not count as a nesting level, since the assignment puts all fields under that key."""
     paths = [leaf.path for message in pair if (leaf := facts.meaning.clock(message.wire))]
     earlier_depth, later_depth = (sum(key != "data" for key in path) for path in paths)
     return earlier_depth > later_depth
 
 
 def _causal_pairs(facts: Facts) -> Iterator[MessagePair]:
-    """Yield pairs of a message that a program had certainly read, and one that it made afterwards:
+    """Yield (received, sent) pairs where the program must have read the first message before creating the second:
 
-    - a request, and the reply to it;
-    - a reply of the reference, and the server's reply to the first request that came `READ_SECONDS` or more later;
+    - a request and its reply;
+    - a reply from the reference, and the server's reply to the first request at least `READ_SECONDS` later;
     - a reply to a bot, and the bot's next request.
     """
     for served_calls in facts.served_calls.values():
@@ -305,8 +305,8 @@ def _causal_pairs(facts: Facts) -> Iterator[MessagePair]:
 
 
 def _awaited_replies(calls: list[ClientCall]) -> Iterator[MessagePair]:
-    """Yield each reply to a bot, and the bot's next request if it waited for that reply. A DEALER socket need not wait,
-    but a bot whose requests always follow the replies does."""
+    """Pair each reply that a bot waited for with the bot's next request. A DEALER socket need not wait, but a bot is
+    assumed to wait if it never sends a request before the previous reply arrives."""
     pairs = [(call.request, call.reply, next_call.request) for call, next_call in pairwise(calls) if call.reply]
     always_waits = all(reply.number < request.number for _earlier, reply, request in pairs)
     for earlier_request, reply, request in pairs:

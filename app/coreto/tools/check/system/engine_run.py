@@ -72,8 +72,8 @@ def record_system(
 ) -> Record:
     """Build and start a project, exercise it, and inject faults. On failure, the record's `error_text` says why.
 
-    Raise `StoppedError` once `stop` is set. The teacher's corrections are needed up front because the steps use the
-    reading to choose their requests.
+    Raise `StoppedError` once `stop` is set. The teacher's corrections are needed up front because the steps choose
+    their requests based on the inferred message meanings.
     """
     record = Record(edition=setup.edition, teacher_corrections=teacher_corrections)
     limits = ProjectLimits(

@@ -49,8 +49,8 @@ def participants(messages: Iterable[Message]) -> set[str]:
 
 
 def hubs_of(exchanges: Sequence[Message]) -> set[str]:
-    """Return the servers that are at one end of every exchange, except the middle of a chain. With two servers, both
-    are hubs."""
+    """Return the servers involved in every time exchange, excluding the middle server of any `TimeRequestChain`. If
+    there are only two servers, both qualify."""
     if not exchanges:
         return set()
     ends = [{message.sender, message.receiver} for message in exchanges]
@@ -58,8 +58,8 @@ def hubs_of(exchanges: Sequence[Message]) -> set[str]:
 
 
 def chains_in(exchanges: Sequence[Message]) -> list[TimeRequestChain]:
-    """Return the chains among time requests: C asks B, and B asks A. Two servers that ask each other are left out,
-    because a coordinator that reads the others' clocks also asks those who ask it."""
+    """Return the chains of time requests, where C asks B and B asks A. Ignore two servers that ask each other, because
+    a coordinator may also poll its followers' clocks."""
     last_by_direction = {(message.sender, message.receiver): message for message in exchanges}
     one_way = [
         message
@@ -110,8 +110,8 @@ class Facts(ClientFacts):
     def server_listings(self) -> list[tuple[Message, Message]]:
         """The requests that the reference answers with its list of servers, each with its reply.
 
-        A reply is a list if it names several servers, or names one and contains a list or answers a request for one.
-        All requests with the same shape then count too, including those that got an empty list.
+        A reply counts as a server list if it names several servers. One name is enough if the reply contains a list or
+        answers a list request. All requests with the same shape then count too, including those that got an empty list.
         """
         pairs = [
             (message, self.replies[message.number])
@@ -130,10 +130,10 @@ class Facts(ClientFacts):
         return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
     def first_list_without(self, outage: Outage) -> Message | None:
-        """Return the first list during an outage that has a survivor, but not the dead server.
+        """Return the first server list during an outage that includes a surviving server but not the killed one.
 
-        A missing name proves a removal only if the server's name can be recognised: it was in a list before, or in one
-        of the server's own first requests.
+        This proves a removal only if the killed server's name is known, either from an earlier list or from one of its
+        first requests.
         """
         was_listed = outage.name in self.meaning.server_names().values() and any(
             self.meaning.servers_in(message.wire) == {outage.name}
@@ -161,7 +161,7 @@ class Facts(ClientFacts):
 
     def _is_server_count(self, ranks: dict[str, int]) -> bool:
         """Whether the presumed ranks are really a running count of servers. Both start 1, 2, 3, but a count is the same
-        forevery server on re-registration, and has no key such as `rank`."""
+        for every server on re-registration, and has no key such as `rank`."""
         first_replies = self.replies_to(requests[0] for requests in self.requests_to_reference.values() if requests)
         if len(ranks) < 2 or any(says("rank", leaf.key) for reply in first_replies for leaf in reply.leaves):
             return False
@@ -282,7 +282,8 @@ class Facts(ClientFacts):
     # The coordinator.
 
     def _named_coordinator(self, message: Message) -> str:
-        """Return the server that a message names as the coordinator. An announcement in an ignored row names none."""
+        """Return the server that a message names as the coordinator. Announcements covered by `ignored_rows` are
+        disregarded."""
         is_ignored = self.meaning.act(message.wire) == "announcement" and not self.purpose(message)
         return "" if is_ignored else self.meaning.coordinator(message.wire)
 
@@ -371,8 +372,11 @@ class Facts(ClientFacts):
         return ""
 
     def is_coordinated(self, at: float = NEVER) -> bool:
-        """Whether the coordinator was active: it has exchanged the time since both the last restart and the last rival
-        claim. An announcement isn't enough: it may have reached nobody, or its sender may have missed a later one."""
+        """Whether the coordinator was active at time `at`, meaning that it had taken part in a time exchange since the
+        last restart and the last competing claim.
+
+        An announcement isn't enough: it may have reached nobody, or its sender may have missed a later announcement.
+        """
         last_restart_time = max(since for since, _until in self.fault_free_spans if since < at)
         coordinator = self.coordinator(at)
         competing_claim_times = [
@@ -382,7 +386,8 @@ class Facts(ClientFacts):
         return any(coordinator in (message.sender, message.receiver) for message in self.time_exchanges(since, at))
 
     def competing_claims(self, at: float) -> dict[str, Message]:
-        """Return the servers whose own last announcement names themselves, if there are several."""
+        """Return the servers that named themselves coordinator in their latest announcement, or nothing if fewer than
+        two did."""
         last_announcements = {claim.message.sender: claim for claim in self.announcements if claim.message.time < at}
         self_announcements = {
             server: claim.message for server, claim in last_announcements.items() if claim.server == server

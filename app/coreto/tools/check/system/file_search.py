@@ -1,7 +1,7 @@
-"""Searches the files of a group's server for what the check and the clients have sent, whatever the files' format.
+"""Searches a server's files, in any format, for data sent by the checker and the clients.
 
-A file that contains a request's mark has stored that request. No file is parsed: its bytes are searched, even after
-undoing gzip, UTF-16, Base64 and hexadecimal digits. A *scan* is one such search of a server's files.
+A request counts as stored if a file contains its *mark*, a unique test word. Files are not parsed. Their bytes are
+searched both raw and after decoding gzip, UTF-16, Base64 and hex. A *scan* is one such search of a server's files.
 """
 
 from __future__ import annotations
@@ -47,7 +47,8 @@ _HEX = re.compile(rb"(?:[0-9a-fA-F]{2}){6,}")
 def scan_files(
     member: ProjectContainer, files: Mapping[str, bytes], search_texts: Collection[str], time: float, *, is_whole: bool
 ) -> DiskScan:
-    """Return which marks, and which of `search_texts`, are in each file. `is_whole`: no file was left out."""
+    """Search each file for the checker's marks and for `search_texts`. `is_whole` says whether the list of files is
+    complete."""
     paths = [path for path in files if not TOOLCHAIN_FILES.search(path)]
     # Each string both raw and JSON-escaped; `[1:-1]` drops the quotes.
     spellings_by_text = {
@@ -126,5 +127,5 @@ def _gunzipped(raw: bytes) -> bytes:
 
 
 def _is_text(sample: bytes) -> bool:
-    """Whether the beginning has no control characters other than white space."""
+    """Whether a file sample contains no control characters other than whitespace."""
     return not any(byte < 9 or 13 < byte < 32 for byte in sample[:1000])

@@ -31,12 +31,13 @@ def mark(number: int) -> str:
 
 
 def marked_text(number: int, model: str) -> str:
-    """Return a mark, padded with `x` to the length of the bot's own text `model`."""
+    """Return a unique test word (a mark), padded with `x` to the length of the bot's message `model`."""
     return mark(number).ljust(min(len(model), TEXT_LETTERS_MAX), "x")
 
 
 def marked_name(number: int, model: str) -> str:
-    """Return a mark with the same leading punctuation as `model`: a server may require channels to start with `#`."""
+    """Return a unique test name with the same leading punctuation as `model`, since a server may require channels to
+    start with `#`."""
     signs = _SIGNS.match(model)
     return (signs[0] if signs else "") + mark(number)
 

@@ -1,9 +1,9 @@
 """Infers which of a group's replies mean success, whatever words the group uses.
 
-A reply's *status* is the word or code in it, such as `OK`, `feito` or `200`. A status means success if a request that
-got it took effect, for example if its message was published. Otherwise a known word such as `erro` decides. Any other
-status is judged by comparing it with the statuses that similar requests got, and may be marked as a guess. Each status
-becomes a row of the reading.
+A reply's *status* is a word or code such as `OK`, `feito` or `200`. A status means success if the request took effect,
+for example if its message was published. Failing that, known words such as `erro` are taken literally. Any other status
+is compared with the statuses of similar requests, and its meaning may be marked as a guess. Each status gets a row in
+the table of inferred meanings (see `reading`).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class ReplyStatus(NamedTuple):
 
 
 class ReplyRow(NamedTuple):
-    """What the replies with one status mean."""
+    """The inferred meaning of one reply status."""
 
     outcome: Outcome
     is_guess: bool = False
@@ -72,8 +72,8 @@ def _declared_status(leaves: Sequence[Leaf], known_words: set[str]) -> ReplyStat
 
 
 def _unnamed_status(leaves: Sequence[Leaf]) -> ReplyStatus:
-    """Derive a status for a reply with no field such as `status`: its success word if it has one, otherwise all its
-    words and true flags combined."""
+    """Derive a status for a reply that has no status field. Use a word that indicates success if there is one;
+    otherwise combine all the reply's words and the flags that are true."""
     status_words = [str(leaf.value) for leaf in leaves if isinstance(leaf.value, str) and _STATUS.fullmatch(leaf.value)]
     if successes := [word for word in status_words if says("success", word)]:
         return ReplyStatus(successes[0], True)
@@ -118,11 +118,13 @@ def reply_rows(
 def _row_by_contrast(
     reply: ReplyStatus, replies_by_purpose: list[set[ReplyStatus]], effective_statuses: set[str]
 ) -> ReplyRow:
-    """Evaluate a status that is unknown, and was never seen to take effect.
+    """Infer the meaning of an unknown status whose requests were never seen to take effect.
 
-    - If requests of the same purpose also get a status that means success, this one is guessed to be a refusal.
-    - Otherwise it is taken for success. That is only a guess if these requests also get another unknown status, or if
-      the system uses one word for success across several purposes, and would probably have used it here too.
+    If other requests with the same purpose get a success status, guess that this one is a rejection. Otherwise assume
+    success, but mark it as a guess in two cases:
+
+    - These requests also get another unknown status.
+    - The system uses one success word for several purposes, and would probably have used it here too.
     """
     other_replies = set().union(*(replies for replies in replies_by_purpose if reply in replies)) - {reply}
     if any(other.name in effective_statuses or other.says_success for other in other_replies):

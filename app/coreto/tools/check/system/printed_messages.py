@@ -54,10 +54,10 @@ def has_complete_log(facts: Facts, name: str) -> bool:
 
 
 def printed_publications(facts: Facts, name: str) -> Printout:
-    """Sort the checker's messages that reached the bot `name` by whether it has printed them.
+    """Classify the test messages delivered to the bot `name` by whether it printed them.
 
-    A bot need not print its own user's messages. The checker's copy of a bot's request has that bot's user, so it never
-    counts as missing for that bot.
+    A bot need not print its own messages. When the checker replays a bot's request, it keeps that bot's user name, so
+    the message never counts as missing from that bot's log.
     """
     printed_marks = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
     deliveries = _deliveries_by_call(facts, name).items()
@@ -92,8 +92,8 @@ def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
 
 
 def printed_exchanges(facts: Facts) -> Iterator[Printout]:
-    """Yield a `Printout` for the logins, the new channels and the messages that each bot sent or each server received,
-    and one for the lists of channels that it got or gave in reply."""
+    """Yield four `Printout`s for each bot and server, covering the logins, channel creations, chat messages and channel
+    lists that it sent or received."""
     calls_by_program = {
         bot: [ServedCall(call, call.request, call.reply) for call in calls if call.reply]
         for bot, calls in facts.bots.items()
@@ -113,8 +113,8 @@ def printed_exchanges(facts: Facts) -> Iterator[Printout]:
 
 
 def handled_by(facts: Facts, name: str) -> list[Message]:
-    """Return what a program sent or received, except the publications that reach a bot: `printed_publications` has
-    those."""
+    """Return the messages that a program sent or received. Publications delivered to bots are excluded; see
+    `printed_publications`."""
     is_bot = name in facts.bots
     return [
         message
@@ -150,9 +150,9 @@ def printed_clock_values(facts: Facts) -> Iterator[Printout]:
 def _channel_lists(facts: Facts, name: str, served_calls: list[ServedCall]) -> dict[Message, frozenset[str]]:
     """Return the channel list replies, each with the names to search the log for.
 
-    A channel name alone proves nothing, because other lines contain it too. Prefer lists with the checker's marked
-    channels, whose names rarely appear next to all the others except in a printed list. However, those channels may
-    make a list too long to print, so if a list without them was printed, return only that one.
+    A single channel name proves nothing, because it also appears in other log lines. Prefer lists that include the
+    checker's test channels, whose names rarely appear next to all the others except in a printed list. However, the
+    test channels may make a list too long to print, so if a list without them was printed, return only that list.
     """
     lists = {
         served_call.reply: _search_texts(facts.listed_names(served_call.call))
@@ -182,7 +182,7 @@ def _printout(facts: Facts, name: str, texts_by_message: dict[Message, frozenset
             continue
         run_start, run_end = _run_span(facts, name, message.time)
         last_line_time = max((entry.time for entry in log if run_start <= entry.time <= run_end), default=0.0)
-        # It is missing if a later line has come out, or if nothing of this kind was printed in ample time.
+        # A message is missing if a later line was printed, or if it is overdue and none of its kind was ever printed.
         if message.time < last_line_time - LAG_SECONDS or (
             not printed_texts and message.time < run_end - PRINT_SECONDS
         ):

@@ -96,7 +96,7 @@ def correction_line(key: str, meaning: object) -> str:
 
 
 def toml_quoted(value: object) -> str:
-    """Return a value as TOML that reads back exactly, whatever an editor does to quotes and invisible characters."""
+    """Format a value as TOML, escaped so that it survives editors that alter quotes or invisible characters."""
     text = json.dumps(value, ensure_ascii=False)
     return "".join(
         character if " " <= character <= "~" or character.isalpha() else f"\\U{ord(character):08x}"
@@ -129,10 +129,11 @@ def _kind_rows(facts: Facts) -> Iterator[MeaningRow]:
 
 
 def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
-    """Return how certain the purpose of these messages is.
+    """Return the `Basis` for the purpose assigned to these messages.
 
-    `reason` is why the purpose was assumed: "named" by a word in the message, "left" as the only one remaining,
-    "corrected" by a person, or some behaviour. The first two are guesses unless `_CONFIRMATIONS` confirms them.
+    `reason` says how the purpose was inferred: from a word in the message ("named"), by elimination ("left"), from a
+    manual correction ("corrected"), or from observed behaviour. The first two count as guesses unless a test in
+    `_CONFIRMATIONS` passes.
     """
     reason = facts.meaning.reason(messages[0].wire)
     if reason == "corrected":
@@ -228,7 +229,7 @@ def _is_heartbeat(facts: Facts, messages: Sequence[Message]) -> bool:
 
 
 def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
-    """Whether a server repeats these messages while nothing is broken."""
+    """Whether a server sends these messages repeatedly while no fault is active."""
     for since, until in facts.fault_free_spans:
         counts = Counter((message.author, message.receiver) for message in messages if since < message.time < until)
         if any(count >= REPEATS_MIN for count in counts.values()):

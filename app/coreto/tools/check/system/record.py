@@ -170,7 +170,7 @@ class Recording:
 
     @classmethod
     def replay(cls, record: Record, sink: Sink | None = None) -> Recording:
-        """Return the recording of a saved record, as it was at the end of the run."""
+        """Rebuild a `Recording` from a saved record, restoring its state at the end of the run."""
         recording = cls(record, sink)
         for entry in record.entries:
             recording._play(entry)

@@ -1,8 +1,8 @@
-"""Judges the record of a group's system, and returns the report as plain data in the reader's language.
+"""Evaluates the record of a group's system, and returns the report as plain data in the user's language.
 
-The group and the teacher may correct the reading, even after the run; the record is then replayed with those
-corrections. The rules return `Conclusion`s, which refer to captured messages. This module turns them into verdicts that
-can be saved and shown, and `reports` writes those. Renamed fields use `name=` to keep their JSON keys.
+The group and the teacher may correct the inferred message meanings, even after the run; the record is then replayed
+with those corrections. The rules return `Conclusion`s, which refer to captured messages. This module converts them to
+verdicts that can be saved, and that `reports` can format. Renamed fields use `name=` to keep their JSON keys.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class EvidenceMessage(msgspec.Struct, frozen=True):
 
 
 class ReadingRow(msgspec.Struct, frozen=True):
-    """A `MeaningRow` of the reading, with one of its messages."""
+    """An inferred meaning (`MeaningRow`) as shown in a report, with an example message."""
 
     key: str
     meaning: str
@@ -122,10 +122,10 @@ def judge(
     group: Corrections = NO_CORRECTIONS,
     teacher: Corrections = NO_CORRECTIONS,
 ) -> SystemReport:
-    """Return the verdicts for an edition; by default, for the one that was recorded.
+    """Evaluate a record against an edition, by default the one it was recorded with.
 
-    `sink` gets the events of the run, for its journal. `group` has the corrections that the group has made since the
-    run, and `teacher` all of the teacher's.
+    `sink` receives the journal events. `group` holds the corrections that the group has made since the run, and
+    `teacher` holds all the teacher's corrections.
     """
     edition = edition or record.edition
     report = SystemReport(
@@ -143,7 +143,7 @@ def judge(
     corrections_during_run = record.corrections.updated(record.teacher_corrections).by_row()
     new_meanings = {meaning for _key, meaning in facts.corrections.by_row().items() - corrections_during_run.items()}
     unmatched_keys = unmatched_corrections(facts, reading)
-    # 2. Replay it without the group's corrections: a correction alone must not turn a `wrong` into points.
+    # 2. Replay it without the group's corrections: a correction alone must not turn a failure into a pass.
     uncorrected_facts = None
     if group_corrections != NO_CORRECTIONS:
         uncorrected_record = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher_corrections=teacher)
@@ -187,10 +187,10 @@ def judge(
 
 
 def _after_correction(rule: SystemRule, conclusion: Conclusion, meanings: set[str]) -> Conclusion:
-    """Suggest a rerun if a question's rule is affected by a correction made after the run.
+    """Suggest running the check again if a rule has no verdict and is affected by a correction made after the run.
 
-    `meanings` are the ones assigned by such corrections. They may have come too late: the checker used the earlier
-    reading to choose its requests and the server to kill.
+    `meanings` holds the corrected meanings. A new run may help because the checker used the uncorrected meanings to
+    choose its requests and the server to kill.
     """
     is_affected = not meanings.isdisjoint((*rule.purposes, "server", "client", "reference"))
     if conclusion.result != "no verdict" or conclusion.rows or not is_affected:

@@ -79,7 +79,7 @@ class ServedCall:
 
 
 class ChannelCreation(NamedTuple):
-    """A channel that a server has accepted, and the last list that this server then sent."""
+    """A successful channel creation, with the last channel list that the same server sent afterwards."""
 
     server: str
     call: ClientCall
@@ -141,8 +141,8 @@ class ClientFacts(Timeline):
         stored_texts = texts_found_in(self.record.disk_scans[: len(self.servers)])
 
         def took_effect(call: ClientCall) -> bool:
-            """Whether a request was seen to take effect. For a write, only a mark shows this: two bots may send the
-            same text, or ask for the same channel."""
+            """Whether a request was seen to take effect. A write can be traced only by its unique mark, because two
+            bots may send the same text or create the same channel."""
             if call.purpose == "list":
                 return call in list_calls and bool(self.listed_names(call))
             # A stored name is weak evidence and never overrides a known status: a server may also log refusals.
@@ -254,8 +254,8 @@ class ClientFacts(Timeline):
 
     @cached_property
     def creations(self) -> list[ChannelCreation]:
-        """The channels that were created before the first fault, each with whether the same server listed it later.
-        Only letters and digits are compared, since a server may change a name's case or punctuation."""
+        """The channels created before the first fault, and whether the same server later listed each one. Only letters
+        and digits are compared, since a server may change a name's case or punctuation."""
         creations = []
         for server in self.servers:
             calls = [

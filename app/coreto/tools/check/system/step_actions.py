@@ -61,7 +61,7 @@ BROKER_PORT = 5555
 
 
 class RequestTarget(NamedTuple):
-    """Where a request goes, and from which type of socket."""
+    """The destination of a request, and the socket type to send it with."""
 
     host: str
     port: int
@@ -69,7 +69,7 @@ class RequestTarget(NamedTuple):
 
 
 class RunningSystem(Protocol):
-    """What the steps can do with a running project. `engine_run` implements it with containers."""
+    """The interface that the steps use to control a running project. `engine_run` implements it with containers."""
 
     def now(self) -> float:
         """Return the time on the recording's clock."""
@@ -85,18 +85,19 @@ class RunningSystem(Protocol):
         """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
 
     def perform(self, kind: ActionKind, name: str, others: Sequence[str] = ()) -> bool:
-        """Kill, restart or stop the container `name`, cut it off from `others`, or heal the cut. Return False if it had
-        already exited. For "stop", the containers `others` may be stopped at the same time."""
+        """Kill, restart or stop the container `name`, partition it from `others`, or heal the partition. Return False
+        if the container had already exited. For "stop", the containers in `others` may be stopped at the same time."""
 
     def overwrite(self, name: str, changes: Sequence[Overwrite]) -> bool:
-        """Change bytes in what a container sends from now on. Return False if the engine cannot do that."""
+        """Start rewriting bytes in a container's outgoing traffic. Return False if the container engine doesn't support
+        this."""
 
     def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
         """Return the files that a container could have written, and whether the list is complete."""
 
 
 class CheckClient:
-    """The checker as a client of a running system."""
+    """Lets the checker act as a client of the system under test."""
 
     def __init__(self, system: RunningSystem, recording: Recording, report_progress: Callable[[str], None]) -> None:
         self._system = system
@@ -131,8 +132,8 @@ class CheckClient:
         self._record.actions.append(SystemAction(kind, self._system.now() if time is None else time, name))
 
     def _wait_until(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
-        """Wait until `is_done`, for at most `seconds` and within the check's limit. `step` is run in place of a
-        pause."""
+        """Wait until `is_done` returns true, `seconds` have passed, or the check runs out of time. If `step` is given,
+        call it between polls instead of sleeping."""
         end = self._system.now() + min(seconds, self._seconds_left())
         self._facts = self._system.read_facts()
         while not is_done() and self._system.now() < end:
@@ -149,7 +150,8 @@ class CheckClient:
     # Requests.
 
     def _send_requests_until(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
-        """Send requests until something has happened: quickly at first, then as slowly as a bot."""
+        """Send requests until `is_done` returns true or time runs out. Start quickly, then slow down to a bot's
+        pace."""
         sent_before = self._sent_count
         # Keep sending quickly until each server could have completed five heartbeat or time-request intervals.
         interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
@@ -177,10 +179,10 @@ class CheckClient:
         return next((action.name for action in self._record.actions[-1:] if action.kind in ("kill", "stop")), "")
 
     def _models(self) -> list[tuple[ClientCall, str]]:
-        """Return the calls to repeat, each with the channel to send it to.
+        """Return the recorded calls to use as templates, each with its target channel.
 
-        There is one for each client and channel. If bots must print what they receive, there is also one for a channel
-        to which each bot has subscribed. If nobody publishes, the request for the list of channels is repeated.
+        There is one per client and channel. If bots must print the messages they receive, add one per bot, for a
+        channel it subscribes to. If nobody publishes, use a channel list request instead.
         """
         facts = self._facts
         calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead_server()]
@@ -197,8 +199,8 @@ class CheckClient:
         return [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
     def _models_for_subscribers(self, posts: list[ClientCall]) -> Iterator[tuple[ClientCall, str]]:
-        """For each bot, yield a call and a channel to which the bot has subscribed. The call is another client's if
-        possible, because a bot need not print its own messages."""
+        """For each bot, yield a template call and a channel that the bot subscribes to. Prefer a call from another
+        client, because a bot need not print its own messages."""
         for bot in self._facts.bots:
             topics = (
                 subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot
@@ -207,7 +209,7 @@ class CheckClient:
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
     def _repeat(self, call: ClientCall, channel: str = "") -> bool:
-        """Replay a call to `channel` with a mark as its text; return whether it got a reply."""
+        """Replay a call to `channel`, replacing its text with a unique test word. Return whether it got a reply."""
         form = self._facts.meaning.form(call.request.wire)
         changes = {}
         if call.purpose == "publish" and form.text is not None:
@@ -217,7 +219,7 @@ class CheckClient:
         return self._send(call.request, changes)
 
     def _repeat_with_name(self, call: ClientCall) -> bool:
-        """Replay a login or channel creation with a mark as the name."""
+        """Replay a login or channel creation with a unique test name."""
         old_name = call.user or call.channel
         new_name = marked_requests.marked_name(self._sent_count + 1, old_name)
         return self._send(
@@ -242,7 +244,8 @@ class CheckClient:
         )
 
     def _reply_timeout(self) -> float:
-        """Return how long to wait for a reply. More requests to a slow system would only make the bots give up."""
+        """Return the reply timeout. Slow systems get more time, since piling on requests would make the bots give
+        up."""
         latencies = [call.reply.time - call.time for call in self._facts.calls[-30:] if call.reply]
         return min(max(REPLY_SECONDS, 3 * max(latencies, default=0.0)), QUIET_SECONDS)
 
@@ -268,8 +271,8 @@ class CheckClient:
     def _ask_by_name(self, target: RequestTarget, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
         """Send a request with the assignment's names for service and fields; return whether a reply came.
 
-        The format, the timestamp and the place of the clock are copied from one of the group's own requests. An empty
-        field gets a mark. `lead` is added to the clock value.
+        The format, the timestamp and the location of the clock field are copied from one of the group's requests. Empty
+        fields are filled with a unique test word. `lead` is added to the Lamport timestamp.
         """
         self._sent_count += 1
         facts = self._facts
@@ -314,9 +317,9 @@ class CheckClient:
         )
 
     def _ask_for_server_list(self, lead: int = 0) -> None:
-        """Ask the reference once for its list of servers, unless a list has already shown that it removes a dead one.
+        """Request the reference's server list, unless the reference has already been seen to remove a killed server.
 
-        A request that names the dead server is not repeated: the reference could take it for a sign of life.
+        Never replay a request that names the killed server, because the reference could conclude that it is still up.
         """
         facts = self._facts
         current_outage = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
@@ -346,8 +349,9 @@ class CheckClient:
             self._send(list_requests[-1], {})
 
     def _guess_list_request(self, server: str) -> None:
-        """Guess the reference's list request if no server ever sends one. Replay a server's last request (usually a
-        heartbeat) with each candidate word as its kind, stopping if one gets no reply."""
+        """Guess how to request the reference's server list when no server ever does. Replay a server's last request
+        (usually a heartbeat), replacing its message type with each candidate word. Stop if a request goes
+        unanswered."""
         facts = self._facts
         answered_requests = [
             message for message in facts.requests_to_reference[server] if message.number in facts.replies

@@ -70,7 +70,7 @@ CHANNEL = "visitas"
 
 
 class SystemSteps(CheckClient):
-    """The steps of one check. They write what they do to the recording's record."""
+    """Runs the steps of a system check and records each action."""
 
     def run(self) -> None:
         self._report_progress(_("waiting for the bots"))
@@ -108,8 +108,8 @@ class SystemSteps(CheckClient):
     # Steps.
 
     def _is_up(self) -> bool:
-        """Whether the system has started: the servers are known, all bots send, and every container has a role. If that
-        never happens, the start counts as over once no further program has appeared for a while."""
+        """Whether startup is complete: the servers are identified, all bots are sending, and every container has a
+        role. Startup also counts as complete if no new program has appeared for a while."""
         facts = self._facts
         # A client that has only logged in and listed the channels may be waiting for a person.
         active_bots = [calls for calls in facts.bots.values() if len(calls) > 2]
@@ -145,8 +145,9 @@ class SystemSteps(CheckClient):
             self._system.sleep(POLL_SECONDS)
 
     def _act_as_a_person(self) -> None:
-        """Send what the interactive client of an edition with fixed names would send. Without it, bots may find no
-        channel. Each request goes to every server, since they need not share their data yet."""
+        """Send the requests that an interactive client would send, in editions with fixed service names. Otherwise the
+        bots may find no channel to use. Each request goes to every server, since replication may not be required
+        yet."""
         requests: list[tuple[str, dict[str, str]]] = [
             ("login", {"user": PERSON}),
             ("channel", {"channel": CHANNEL}),
@@ -185,8 +186,8 @@ class SystemSteps(CheckClient):
             self._scan_disks_until(max(seconds_left, 0.0), self._facts.servers, self._all_is_stored)
 
     def _requests_for_three_intervals(self) -> int:
-        """Return how many requests each server must answer to show three of its intervals between heartbeats, or
-        between time requests. If the intervals seem too long, return twice as many."""
+        """Return how many requests each server must answer to complete three heartbeat or clock sync intervals. Double
+        the number if the observed intervals seem longer than required."""
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest_interval = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         facts = self._facts
@@ -195,20 +196,22 @@ class SystemSteps(CheckClient):
         gaps = []
         for server, heartbeats in heartbeats_by_server.items():
             gaps += facts.request_counts_between(server, heartbeats, facts.fault_free_spans[0])
-        # With a heartbeat due every 10 requests, a server is watched for 33. One that sends it less often
-        # (`RareHeartbeat` in the tests) shows fewer than three in that time, or a gap of more than 11.
+        # If a heartbeat is due every 10 requests, observe each server for 33 requests. A server that sends too few
+        # (`RareHeartbeat` in the tests) has fewer than three heartbeats in that time, or a gap of more than 11
+        # requests.
         beats_rarely = (
             any(0 < len(heartbeats) < 3 for heartbeats in heartbeats_by_server.values())
             or max(gaps, default=0) > heartbeat_interval + 1
         )
         followers = len(facts.servers) - 1
-        # The same for the time (`RarelyAsksTime`): two followers should have asked six times.
+        # Likewise for time requests (`RarelyAsksTime`): two followers should have sent six in total.
         asks_rarely = "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * followers
-        # Such servers get 66 requests. The 1 allows for a thread that sends one request late.
+        # Such servers get 66 requests. The `+ 1` allows for a background thread that lags by one request.
         return (longest_interval + 1) * (6 if beats_rarely or asks_rarely else 3)
 
     def _create_channels(self) -> None:
-        """Create a channel on each server, using as few as possible: a program may not cope with a long list."""
+        """Create a channel on each server. Keep the total low, since a program may not cope with a long channel
+        list."""
         # The servers take turns, so a bot's request in between can make a server miss the first round.
         for _round in range(2):
             self._ask_every_server("create", rounds=1)
@@ -221,11 +224,11 @@ class SystemSteps(CheckClient):
                 return
 
     def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
-        """Repeat a bot's request of each purpose, "create", "login" or "list", `rounds` times for each server. The
-        broker passes requests on in turn, so each server should get some.
+        """For each given purpose ("create", "login" or "list"), replay a bot's request `rounds` times per server. The
+        broker distributes requests round-robin, so each server should get some.
 
-        A new user or channel gets a mark as its name. Until a chat message uses that name, it is in a file only if the
-        server has stored the login or the channel.
+        New users and channels get unique test names. Until a chat message uses such a name, finding it in a file proves
+        that the server stored the login or channel.
         """
         count = rounds * len(self._facts.servers)
         for purpose in purposes:
@@ -241,7 +244,7 @@ class SystemSteps(CheckClient):
         self._wait_for_capture()
 
     def _server_to_kill(self) -> str:
-        """Return the coordinator; or else a server that has not been tried yet, the likeliest coordinator first."""
+        """Return the coordinator if it is known; otherwise the most likely candidate that hasn't been killed yet."""
         facts = self._facts
         live_servers = [server for server in facts.servers if server not in facts.exited_containers]
         if (coordinator := facts.coordinator()) in live_servers and (facts.is_coordinated() or not facts.kill_outages):
@@ -254,8 +257,8 @@ class SystemSteps(CheckClient):
         return next((server for server in highest_then_lowest if server not in killed_servers), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
-        """Kill a server, send requests until the others have reacted, restart it, and send until it has worked again.
-        With `at_once`, it is restarted without waiting for the others."""
+        """Kill a server and send requests until the others react. Then restart it, and keep sending until it serves
+        requests again. With `at_once`, restart it without waiting for the others."""
         self._report_progress(_("killing {name}", name=victim))
         self._system.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last scan must come before the kill
         killed_at = self._system.now()
@@ -293,13 +296,12 @@ class SystemSteps(CheckClient):
             return
         for _try in range(min(len(self._facts.servers), 3) + 1):
             facts = self._facts
-            # The killed coordinator was one that the others followed, or they replaced it with one that they now
-            # follow.
+            # The election can be evaluated if the killed coordinator was active, or now has an active successor.
             is_judged = facts.election_outage and (
                 facts.is_coordinated(facts.election_outage.since)
                 or (facts.successor(facts.election_outage) and facts.is_coordinated())
             )
-            # The highest and the lowest rank have died, and still nothing hints at a coordinator.
+            # The highest- and lowest-ranked servers have both been killed, and there is still no sign of a coordinator.
             has_killed_both_ends = not facts.knows_a_coordinator and len(facts.kill_outages) > 2
             victim = self._server_to_kill()
             can_try = victim and len(facts.servers) > 1 and self._seconds_left() >= SETTLE_SECONDS
@@ -336,8 +338,8 @@ class SystemSteps(CheckClient):
             )
 
     def _test_the_server_list(self) -> None:
-        """If no server ever asks for the reference's list, guess that request, and then kill a server to see it leave
-        the list. This comes late, because a reference may not survive a request that it does not know."""
+        """If no server ever requests the reference's list, guess the request, then kill a server to check that it is
+        removed from the list. This step runs late because an unknown request may crash the reference."""
         facts = self._facts
         live_servers = [
             server
@@ -403,7 +405,8 @@ class SystemSteps(CheckClient):
             self._scan_disks(servers)  # one scan may catch a file half written
 
     def _list_after_a_login(self) -> None:
-        """Ask for the channels, after logging in again: a restart may end the session of the user in the request."""
+        """Log in again, then request the channel list. The login is needed because a restart may end the user's
+        session."""
         model = next((call for call in self._facts.calls_for("list") if call.is_accepted), None)
         logins = [call for call in self._facts.calls_for("login") if model and call.user in model.request.texts]
         if not logins or all(self._repeat(logins[0]) for _turn in range(2 * len(self._facts.servers))):
@@ -434,7 +437,8 @@ class SystemSteps(CheckClient):
     # What the steps wait for.
 
     def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
-        """Whether each server has answered `count` requests. One that answers none of several is not waited for."""
+        """Whether each server has answered `count` requests. Ignore servers that received several requests and answered
+        none."""
         facts = self._facts
         # Three requests without any reply: more waiting would not change the verdict.
         mute_servers = {
@@ -473,8 +477,8 @@ class SystemSteps(CheckClient):
         return all(sum(call.purpose == "publish" for call in calls) >= posts_needed for calls in calls_of_live_bots)
 
     def _have_sent_heartbeats(self, count: int) -> bool:
-        """Whether the wait for each server's heartbeat number `count` is over: it has come, or is overdue. There is no
-        wait if the edition ties heartbeats to the number of messages, since the checker has sent enough of those."""
+        """Whether each server has sent `count` heartbeats or is overdue. Always true if the edition ties heartbeats to
+        a message count, since the checker has already sent enough messages."""
         facts = self._facts
         if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
             return True
@@ -486,14 +490,17 @@ class SystemSteps(CheckClient):
             or self._system.now() - max(first_request_times) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
         )
         counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.exited_containers]
-        # The first wait is for heartbeat 1, and the second for heartbeat 2. In the second, a server with 0 has already
-        # missed its time in the first, so only a server that is exactly one short is worth waiting for.
+        # Wait only for servers that are exactly one heartbeat short. When waiting for the second heartbeat, a server
+        # that has sent none has already timed out on the first.
         is_one_short = count - 1 in counts
         return is_late or not is_one_short
 
     def _showed_slow_pace(self, since: float) -> bool:
-        """Whether the bots' slow pace has revealed if each server's heartbeats use a counter or a timer: it has sent
-        two more, or paused twice as long as it did at the checker's fast pace."""
+        """Whether the low-traffic phase has lasted long enough to tell counter-driven heartbeats from timer-driven
+        ones.
+
+        Each server must have sent two more heartbeats, or left a gap twice as long as it did under heavy traffic.
+        """
         if "heartbeat" not in self._demands or not self._numbers.heartbeat_messages:
             return True
         for server in self._facts.servers:
@@ -516,7 +523,7 @@ class SystemSteps(CheckClient):
         last_calls = [
             calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers and calls[-1].reply
         ]
-        # After 10 s of silence, wait for the 30 s at which the rule decides.
+        # After 10 s of silence, keep waiting until 30 s, when the rule considers the bot stopped.
         return "bot-cycle" in self._demands and any(
             SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in last_calls
         )
@@ -534,7 +541,8 @@ class SystemSteps(CheckClient):
         return not is_undecided
 
     def _all_is_stored(self) -> bool:
-        """Whether the scans have found what was written; with replication, on every server."""
+        """Whether the checker's writes have been found on disk. If replication is required, they must be on every
+        server."""
         facts = self._facts
         written_calls = [call for call in marked_writes(facts) if call.time < facts.first_fault_time]
         if "replication" in self._demands and written_calls:
@@ -556,8 +564,8 @@ class SystemSteps(CheckClient):
         return not any(unstored_calls(self._facts, server, self._facts.marked_posts(since)) for server in servers)
 
     def _outage_is_understood(self) -> bool:
-        """Whether the dead server can be restarted: the survivors have worked, and the election, the reference's list
-        and the bots have each shown their reaction."""
+        """Whether enough has been observed to restart the killed server. The other servers must have answered requests,
+        and the effects on the election, the reference's list and the bots must be clear."""
         facts = self._facts
         outage = facts.kill_outages[-1]
         if not self._have_answered(facts.survivors_of(outage), 3, outage.since):
@@ -565,7 +573,7 @@ class SystemSteps(CheckClient):
         if "election" in self._demands and not self._election_is_understood(outage):
             return False
         if len(facts.kill_outages) > 1:
-            return True  # the first outage has shown the rest
+            return True  # everything else was observed during the first outage
         # If the latest lists of the reference still have the dead server, wait for its removal.
         is_known = any(
             outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.server_listings[-2:]
@@ -586,7 +594,7 @@ class SystemSteps(CheckClient):
         return all(bots_go_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
-        """Whether waiting longer would show nothing more about the election in this outage."""
+        """Whether the outcome of this outage's election is clear enough to stop waiting."""
         facts = self._facts
         if not facts.killed_coordinator(outage):
             return facts.knows_a_coordinator or outage.seconds > SHORT_OUTAGE_SECONDS
@@ -601,7 +609,7 @@ class SystemSteps(CheckClient):
         return self._have_answered(survivors, rounds * (self._numbers.sync_messages or 0) + 1, successor.message.time)
 
     def _has_caught_up(self) -> bool:
-        """Whether the restarted server's files have what they had before, and what was sent while it was down."""
+        """Whether the restarted server's files contain both its earlier data and the data sent while it was down."""
         facts = self._facts
         if not facts.kill_outages:
             return True

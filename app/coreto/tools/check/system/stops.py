@@ -31,11 +31,11 @@ class UnplannedStop(msgspec.Struct, frozen=True):
     name: str
     text: str
     lines: tuple[str, ...] = ()
-    """The last lines of its log, unless an earlier stop has the same."""
+    """The last lines of its log; omitted if an earlier stop shows the same lines."""
 
 
 def stops_in(facts: ClientFacts) -> tuple[UnplannedStop, ...]:
-    """Return the first stop of each container, the earliest first."""
+    """Return each container's first unplanned stop, in chronological order."""
     stops_by_name: dict[str, UnplannedStop] = {}
     for time, name, text in sorted(_exits_and_silences(facts)):
         if name not in stops_by_name:

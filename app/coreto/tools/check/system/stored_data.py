@@ -19,8 +19,8 @@ from coreto.tools.check.system.timeline import NEVER
 
 
 def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float = NEVER) -> list[DiskScan]:
-    """Return the scans of one server, or of all, within a span of time. The scans after the rerun are included only if
-    `since` is not before the rerun."""
+    """Return the file scans in a time range, for one server or all. Scans after the final restart of all servers are
+    included only if the range starts at or after that restart."""
     if since < facts.rerun_time:
         until = min(until, facts.rerun_time)
     return [scan for scan in facts.record.disk_scans if server in ("", scan.server) and since <= scan.time < until]
@@ -66,8 +66,8 @@ def servers_with_access(facts: Facts, file: StoredFile) -> set[str]:
 
 
 def stored_by(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> frozenset[str]:
-    """Return the texts that were found in the files of a server, without the files of other servers in a shared folder.
-    All scans in the span count together, because a single one may catch a file half written."""
+    """Return the strings found in a server's files, excluding other servers' files in a shared folder. All scans in the
+    time range are combined, because a single scan may catch a file half written."""
     files_by_location: dict[str, StoredFile] = {}
     texts_by_location: dict[str, set[str]] = {}
     for scan in disk_scans(facts, server, since, until):
@@ -88,7 +88,8 @@ def stored_by_others(facts: Facts, server: str) -> frozenset[str]:
 
 
 def marked_name_calls(facts: Facts, purpose: str) -> list[ClientCall]:
-    """Return the checker's logins that were accepted, or its channels that were then listed."""
+    """Depending on `purpose`, return the checker's accepted logins, or its channel creations that later appeared in a
+    channel list."""
     calls = [call for call in facts.calls if call.purpose == purpose and call.is_accepted and call.mark]
     if purpose == "create":
         return [call for call in calls if any(call.mark in name for name in facts.listed_channels)]
@@ -96,8 +97,8 @@ def marked_name_calls(facts: Facts, purpose: str) -> list[ClientCall]:
 
 
 def first_use_time(facts: Facts, call: ClientCall) -> float:
-    """Return when a chat message was first sent to the channel that `call` created. From then on, a file may have that
-    name only because it stores the message."""
+    """Return the time of the first chat message to the channel that `call` created. After that, the channel's name may
+    appear in a file merely as part of the message."""
     return next((post.time for post in facts.calls_for("publish") if call.mark in post.channel), NEVER)
 
 
@@ -141,8 +142,11 @@ def untested_common_files(facts: Facts) -> list[StoredFile]:
 
 
 def _with_several_writers(facts: Facts, common_files: Sequence[StoredFile]) -> list[StoredFile]:
-    """Return the files that several servers write to. A mark that is in only one file was not replicated, so the server
-    that got its request wrote it. A file with such marks from two servers has two writers."""
+    """Return the files that several servers write to.
+
+    Test data found in only one file was not replicated, so it must have been written by the server that received the
+    request. A file containing such data from two servers has two writers.
+    """
     server_by_mark: dict[str, str] = {}
     for server, served_calls in facts.served_calls.items():
         server_by_mark |= {served_call.call.mark: server for served_call in served_calls if served_call.call.mark}
@@ -172,7 +176,7 @@ def standby_files(facts: Facts) -> list[StoredFile]:
 def unstored_calls(
     facts: Facts, server: str, expected_calls: Sequence[ClientCall], since: float = 0.0, until: float = NEVER
 ) -> list[ClientCall]:
-    """Return the marked calls missing from a server's own files."""
+    """Return the checker's calls whose data is missing from a server's own files."""
     missing = unstored_texts(facts, server, {call.mark for call in expected_calls}, since, until)
     return [call for call in expected_calls if call.mark in missing]
 

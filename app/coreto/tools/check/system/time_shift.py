@@ -1,11 +1,11 @@
 """The physical clock test: advance the time in the coordinator's replies, and see whether the followers adopt it.
 
 Containers share the machine's clock, so the time is rewritten in each reply as it leaves the coordinator. In any
-encoding, a time's leading digits stay the same for minutes. They locate it in the packet, and the digits after them are
-overwritten. A *follower* is a server that asks the coordinator for the time.
+encoding, the leading digits of a time stay the same for minutes. This prefix is used to find the time in the packet,
+and the remaining digits are overwritten. A *follower* is a server that asks the coordinator for the time.
 
-For example, the Unix time 1767225612 as text is to become 1767225672. Both begin with `17672256`, so a firewall rule in
-the coordinator's container replaces the two bytes after that prefix by `72` (see `Overwrite`).
+For example, suppose the text 1767225612 (a Unix time) should become 1767225672. Both begin with `17672256`, so a
+firewall rule in the coordinator's container replaces the two bytes after that prefix with `72` (see `Overwrite`).
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ ISO_LETTERS = len("2026-01-01T12:00:00")
 
 
 class ShiftReaction(NamedTuple):
-    """A reply with a shifted time, a later message of the follower, and how far the follower's timestamps moved."""
+    """A follower's reaction to a shifted time: the modified reply, a later message from the follower, and how far its
+    timestamps moved."""
 
     reply: Message
     later_message: Message
@@ -48,7 +49,8 @@ class ShiftReaction(NamedTuple):
 
 
 def overwrites(reply: Message, now: float) -> list[Overwrite]:
-    """Return the changes that shift the times in replies like this one; none if a time has an unknown form."""
+    """Return the byte replacements that shift the time in replies like this one, or an empty list if a time format is
+    unknown."""
     changes: set[Overwrite] = set()
     for leaf in reply.content.times:
         present = later_time(leaf.value, reply.time, now - reply.time)
@@ -77,10 +79,10 @@ def _common_prefix(first: bytes, second: bytes) -> bytes:
 def _overwrites_at_each_offset(
     reply: Message, sent_bytes: bytes, stable_prefix: bytes, new_digits: bytes
 ) -> Iterator[Overwrite]:
-    """Yield a change for each place at which the reply has the time `sent_bytes`, in either byte order.
+    """Yield an `Overwrite` for each occurrence of the encoded time `sent_bytes` in the reply, in either byte order.
 
-    The byte before the time, which has its type, length or field number, is compared too. In little-endian order the
-    stable digits come last, so they become `Overwrite.after`.
+    The pattern includes the preceding byte, which holds the value's type, length or field number. In little-endian
+    order the stable digits come last, so they become `Overwrite.after`.
     """
     raw = b"".join(reply.wire.frames)
     port = reply.wire.port
@@ -100,8 +102,11 @@ def _spellings(value: object) -> list[bytes]:
 
 
 def time_replies(facts: Facts) -> list[Message]:
-    """Return the coordinator's replies to time requests, since the rerun. A coordinator may ask the others for their
-    time too, so the last announcement decides whose replies count; without one, those of all servers do."""
+    """Return the coordinator's replies to time requests since all servers were restarted.
+
+    Followers may answer time requests too, so the coordinator is identified by the latest announcement. If there is no
+    announcement, include every server's replies.
+    """
     replies = [
         message for message in facts.after_rerun if message.pattern == "reply" and facts.purpose(message) == "time"
     ]
@@ -132,7 +137,8 @@ def _is_shifted(reply: Message) -> bool:
 
 
 def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
-    """Compare how far a follower's timestamps were ahead before and after a shifted reply; None if too few show it."""
+    """Measure how far a follower's timestamps moved after it received a shifted time. Return None if there are too few
+    messages to compare."""
     leads = {
         message: max(message_leads)
         for message in facts.after_rerun
@@ -149,6 +155,7 @@ def _reaction(facts: Facts, reply: Message) -> ShiftReaction | None:
 
 
 def _seconds_ahead(message: Message) -> list[float]:
-    """Return the seconds by which each time in a message is ahead of the capture's clock, in any time zone."""
+    """Return how many seconds each time value in a message is ahead of the capture's clock, ignoring time zone
+    offsets."""
     times = (seconds_of(leaf.value, message.time) for leaf in message.content.times if not leaf.is_listed)
     return [math.remainder(time - message.time, ZONE_SECONDS) for time in times if time is not None]

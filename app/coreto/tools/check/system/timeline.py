@@ -7,8 +7,8 @@
 
 Most tables stop at `end`. `Timeline` is the base class of `Facts`, which the rules use.
 
-Some rows of the reading are only guesses. `without` gives the facts as they would be if these rows were unknown, so
-that the rules can see whether a verdict depends on a guess. `VISITOR` is the container from which the checker sends.
+Some of the inferred message meanings (see `reading`) are only guesses. `without` recomputes the facts without them, so
+the rules can tell whether a verdict depends on a guess. `VISITOR` is the container that sends the checker's requests.
 """
 
 from __future__ import annotations
@@ -64,7 +64,8 @@ class Timeline:
     """A snapshot of a recording, which may still be running."""
 
     def __init__(self, recording: Recording, edition: Edition, ignored_rows: Collection[str] = ()) -> None:
-        """`ignored_rows` lists the keys of reading rows to disregard; their messages count as unrecognised."""
+        """`ignored_rows` lists the keys of inferred meanings to disregard; the matching messages count as
+        unrecognised."""
         self.ignored_rows = ignored_rows
         self.record = recording.record
         self.corrections = recording.corrections
@@ -100,14 +101,15 @@ class Timeline:
         self._actions = self._until_end(actions)
 
     def without(self, rows: Collection[str]) -> Self:
-        """Return the facts as they would be without these rows of the reading."""
+        """Return the facts recomputed without these inferred meanings."""
         return type(self)(self._recording, self.edition, rows)
 
     def _until_end(self, items: list[_Timed]) -> list[_Timed]:
         return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
 
     def purpose(self, message: Message) -> Purpose:
-        """Return what a message, or the request that it answers, is for; an empty string if that is not known."""
+        """Return a message's purpose, or an empty string if it is unknown. A reply has the same purpose as its
+        request."""
         if self.ignored_rows and f"kinds/{self.meaning.shape(message.wire)[1]}" in self.ignored_rows:
             return ""
         return self.meaning.act(message.wire)
@@ -122,7 +124,8 @@ class Timeline:
 
     @cached_property
     def summary(self) -> Summary:
-        """The tap's findings, and what it could not read. Use it only for a recording that has ended."""
+        """A summary of the tap's findings and the traffic it could not decode. Use only after the recording has
+        ended."""
         return self._recording.tap.summary()
 
     # Containers.
@@ -132,7 +135,8 @@ class Timeline:
 
     @cached_property
     def servers(self) -> list[str]:
-        """The servers. One that crashed before it answered anybody does not count, as long as another is left."""
+        """The server containers. Servers that crashed before sending any reply are excluded, unless that would leave
+        none."""
         all_servers = self.hosts_with_role("server")
         if not self.crashed_containers.intersection(all_servers):
             return all_servers
@@ -165,7 +169,7 @@ class Timeline:
         ]
 
     def presumed_role(self, name: str) -> str:
-        """Return a container's role. For a silent one, use its replicas' role or guess from its name."""
+        """Return a container's role. If it sent no messages, use its replicas' role or guess from its name."""
         stems = {member.name: _REPLICA_NUMBER.sub("", member.service) for member in self.record.members}
         replicas = [host for host in (name, *self.hosts) if host in self.hosts and stems.get(host) == stems.get(name)]
         known_roles = (self.hosts[host].role for host in replicas if self.hosts[host].role != "unknown")
@@ -178,7 +182,8 @@ class Timeline:
 
     @cached_property
     def exits(self) -> list[TapInput]:
-        """The unprompted container exits, excluding interactive containers that never sent anything."""
+        """The container exits that the checker did not trigger, excluding interactive containers that never sent
+        anything."""
         senders = {message.sender for message in self.direct_messages}
         return [
             entry
@@ -224,7 +229,8 @@ class Timeline:
         return [entry for entry in self._recording.logs.get(name, ())[:] if entry.time <= until]
 
     def last_output(self, name: str, until: float, count: int) -> list[str]:
-        """Return the last lines that a container printed by this time; with its error, if it crashed then."""
+        """Return the last lines that a container printed before `until`, including its error message if it crashed at
+        that point."""
         lines = [entry.text for entry in self.log(name, until + 1)]
         has_crashed = any(
             entry.time == until or (name in self.exited_containers and entry.time <= until)
@@ -244,8 +250,8 @@ class Timeline:
     # What the checker did.
 
     def first_action(self, kind: str) -> SystemAction | None:
-        """Return the checker's first action of a kind. The stop of a single server does not count: that is an
-        outage."""
+        """Return the checker's first action of this kind. Stopping a single server is treated as an outage, and is
+        ignored here."""
         return next(
             (action for action in self._actions if action.kind == kind and not (kind == "stop" and action.name)), None
         )
@@ -267,7 +273,7 @@ class Timeline:
 
     @cached_property
     def outages(self) -> list[Outage]:
-        """The outages of single servers, in order. Those of the rerun are in `reruns`."""
+        """The single-server outages, in order. Outages from restarting all servers together are in `reruns`."""
         outages = []
         for action in self._actions:
             if action.kind not in ("kill", "stop") or not action.name:
@@ -290,7 +296,7 @@ class Timeline:
         return [(since, self.next_fault_after(since)) for since in (0.0, *restart_times)]
 
     def is_fault_free(self, time: float, margin: float = 0.0) -> bool:
-        """Whether nothing was broken at this time, nor within `margin` seconds of it."""
+        """Whether no fault was active within `margin` seconds of `time`."""
         return any(since + margin <= time < until - margin for since, until in self.fault_free_spans)
 
     @cached_property
@@ -299,13 +305,13 @@ class Timeline:
         return [message for message in self._traffic.messages[len(self.messages) :] if message.time > self.rerun_time]
 
     def has_answered_after_rerun(self, server: str) -> bool:
-        """Whether a server has answered anybody but a server since the last step started it again."""
+        """Whether a server has replied to any program other than a server since the final restart."""
         replies = (message for message in self.after_rerun if message.pattern == "reply")
         return any(reply.sender == server and reply.receiver not in self.servers for reply in replies)
 
     @cached_property
     def harmful_request(self) -> Message | None:
-        """The checker's first request after which a program that had been answering never answered again."""
+        """The first checker request after which a previously responsive program stopped replying for good."""
         last_replies = {message.sender: message.number for message in self.messages if message.pattern == "reply"}
         unanswered = {
             message.receiver: message
@@ -324,7 +330,8 @@ class Timeline:
         )
 
     def survivors_of(self, outage: Outage) -> list[str]:
-        """Return the other servers, without those that had exited for good before the outage ended."""
+        """Return the servers that survived an outage: all but the killed one and any that exited permanently before it
+        ended."""
         exited = {
             entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.exited_containers
         }

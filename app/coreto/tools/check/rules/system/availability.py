@@ -68,7 +68,8 @@ def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:
 
 
 def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Detect a long stretch with no successful request: fragile if service resumed before the restart, otherwise wrong.
+    """Detect a long period with no successful request. The result is `fragile` if service resumed before the server was
+    restarted, and `wrong` otherwise.
 
     The checker keeps sending during an outage, and reconnects after each unanswered request.
     """
@@ -101,7 +102,8 @@ def _stands_still(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _bots_stop(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Detect bots that exited or hung during an outage: wrong if all did, fragile if some did."""
+    """Detect bots that exited or hung during an outage. The result is `wrong` if all bots stopped, and `fragile` if
+    only some did."""
     bots = {bot for bot in _active_bots(facts, outage) if not _lost_request_with_server(facts, bot, outage)}
     exited = {entry.name for entry in facts.exits if outage.since < entry.time < outage.until}
     # If a bot got all its replies before it stopped sending, the fault didn't stop it.
@@ -155,8 +157,8 @@ def _lost_request_with_server(facts: Facts, bot: str, outage: Outage) -> bool:
 
 
 def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
-    """Evaluate a restarted server that answered nobody: wrong, but only fragile if the kill left its file half written
-    (torn), or if it exited."""
+    """Evaluate a server that never replied to a client after its restart. The result is `fragile` if the server exited
+    or the kill left one of its files half written, and `wrong` otherwise."""
     span = outage.until, outage.next_fault_time
     served_by_survivors = [
         served_call for server in facts.survivors_of(outage) for served_call in facts.answered_calls(server, *span)

@@ -76,7 +76,7 @@ def has_proxy(facts: Facts) -> Conclusion:
 
 
 def _without_proxy(facts: Facts) -> Conclusion:
-    """Evaluate a system in which the two sockets of a proxy were not both seen."""
+    """Evaluate a system in which one or both of the proxy's sockets were never observed."""
     has_sockets = any("PUB" in socket or "SUB" in socket for host in facts.hosts.values() for socket in host.sockets)
     if (endpoint := facts.endpoint_of("PUB")) and endpoint.host in facts.servers:
         sentence = _("{name} publishes directly to the subscribers, without a proxy.", name=endpoint.host)
@@ -110,7 +110,8 @@ def publishes(facts: Facts) -> Conclusion:
 
 
 def _accepts_nothing(facts: Facts, calls: list[ClientCall]) -> Conclusion:
-    """Evaluate servers that accepted no message: wrong only if they refused many of the bots' for listed channels."""
+    """Evaluate a system whose servers accepted no messages. The result is `wrong` only if they rejected many bot
+    messages to channels in the channel list."""
     refused = [call for call in calls if call.is_refused and not call.mark and call.channel in facts.listed_channels]
     # A server may refuse a few messages because it has not yet heard of a new channel.
     if facts.posts or len(refused) < 2 * CASES_MIN:
@@ -139,8 +140,8 @@ def _calls_to_publish(facts: Facts, server: str, purpose: str) -> list[ClientCal
 
 
 def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | None:
-    """Detect a server that accepts messages without publishing them. If only the checker's messages are missing, the
-    server treated them as duplicates of the bots', which is fine."""
+    """Detect a server that accepts messages without publishing them. If only the checker's messages are missing, assume
+    that the server legitimately dropped them as duplicates of bot messages."""
     calls = _calls_to_publish(facts, server, purpose)
     lost_calls = [call for call in calls if facts.post_of(call) is None]
     bot_calls = [call for call in calls if not call.mark and lost_calls and call.time > lost_calls[0].time]
@@ -176,9 +177,10 @@ def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
-    """Check that a direct message is published on its recipient's topic, and one to an unknown user is refused.
+    """Check that a direct message is published on its recipient's topic, and that a message to an unknown user is
+    rejected.
 
-    The checker has sent these as `FRIEND`: to `PERSON`, who has logged in, and to `NOBODY`, who has not.
+    The checker sends both as the user `FRIEND`: one to `PERSON`, who has logged in, and one to `NOBODY`, who has not.
     """
     to_known_user = _direct_messages(facts, PERSON)
     to_unknown_user = _direct_messages(facts, NOBODY)
@@ -212,7 +214,7 @@ def _direct_messages(facts: Facts, recipient: str) -> list[ClientCall]:
 
 
 def _refuses_direct(facts: Facts, messages: list[ClientCall]) -> Conclusion | None:
-    """Detect that all these direct messages were refused, even by a server where both users had logged in."""
+    """Report a failure if all these direct messages were rejected, even by a server where both users had logged in."""
     if not all(call.is_refused for call in messages):
         return None
     for server in facts.servers:
@@ -282,7 +284,7 @@ def _subscribes_to_a_channel(facts: Facts, name: str) -> Conclusion:
 
 
 def creates_channels(facts: Facts) -> Conclusion:
-    """Check that bots create a channel when their list has fewer than the assignment requires."""
+    """Check that bots create a channel when fewer channels are listed than the assignment requires."""
     channels_min = facts.edition.numbers.channels or 1
     if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
         return failure
@@ -312,7 +314,7 @@ def creates_channels(facts: Facts) -> Conclusion:
 
 
 def _was_already_listed(facts: Facts, create: ClientCall) -> bool:
-    """Whether a bot asked for a channel that its own last list had."""
+    """Whether a bot tried to create a channel that was already in the last list it received."""
     earlier_lists = [
         call for call in facts.bots[create.request.sender] if call.purpose == "list" and call.time < create.time
     ]
@@ -342,7 +344,7 @@ def _creates_nothing(facts: Facts, name: str, channels_min: int) -> Conclusion |
 
 
 def _possible_creations(facts: Facts, name: str) -> list[Message]:
-    """Return a bot's unrecognised requests that might introduce a new name."""
+    """Return a bot's unrecognised requests that might be attempts to create a channel."""
     known_texts = {
         text
         for call in facts.calls_of_bot(name, "login", "list")
@@ -378,8 +380,8 @@ def _judge_cycles(facts: Facts, name: str) -> Conclusion:
 
 
 def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Detect a bot that used one channel forevery cycle. A random choice among 5 channels does this over 4 cycles with
-    probability (1/5)³. Unless that probability is small, the run was too short to tell."""
+    """Detect a bot that used the same channel in every cycle. This can happen by chance: with 5 channels and 4 cycles,
+    the probability is (1/5)³. The result is inconclusive unless that probability is small."""
     calls = facts.calls_of_bot(name, "publish")
     if len({call.channel for call in calls}) > 1:
         return None
@@ -404,7 +406,8 @@ def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Detect a bot that sent at most one burst: wrong if it sent nothing long after learning of a channel."""
+    """Detect a bot that sent at most one burst. The result is `wrong` if it still hadn't sent any message long after
+    receiving a non-empty channel list."""
     count = len(_posts_before_first_fault(facts, name))
     if count > burst:
         return None
@@ -419,7 +422,8 @@ def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:
 
 
 def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conclusion | None:
-    """Detect a bot that had no message accepted: wrong if it wrote only to unlisted channels."""
+    """Detect a bot that never had a message accepted. The result is `wrong` if none of the channels it used was in a
+    channel list; otherwise there is no verdict."""
     if any(call.is_accepted for call in facts.calls_of_bot(name, "publish")):
         return None
     sentence = _("None of the {count} messages from {name} was accepted.", name=name, count=len(calls))
@@ -432,7 +436,7 @@ def _is_always_refused(facts: Facts, name: str, calls: list[ClientCall]) -> Conc
 
 
 def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | None:
-    """Return a question if a bot's cycles don't look like bursts but aren't provably wrong.
+    """Return "no verdict" if a bot doesn't appear to send in bursts, but the evidence is inconclusive.
 
     `series` counts the messages between list requests, and `runs` those between channel changes. A short series is
     inconclusive because a bot may request the list before every message.
@@ -452,8 +456,8 @@ def _has_unclear_cycles(facts: Facts, name: str, burst: int) -> Conclusion | Non
 
 
 def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
-    """Detect a bot that exited or went silent. It is at fault only if it received its replies; a missing reply produces
-    a question about the servers."""
+    """Detect a bot that exited or stopped sending. The bot is at fault only if its requests were answered. If a reply
+    is missing, the servers may be to blame, so there is no verdict."""
     calls = facts.bots[name]
     if all(call.reply for call in calls[-CASES_MIN:]):
         return _has_exited(facts, name) if name in facts.exited_containers else _fell_silent(facts, name)
@@ -464,7 +468,8 @@ def _has_stopped(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_exited(facts: Facts, name: str) -> Conclusion | None:
-    """Evaluate a bot's exit: nothing if a fault may explain it, a question after an error, otherwise wrong."""
+    """Evaluate a bot's exit. Return None if an injected fault may explain it, "no verdict" if the bot exited with an
+    error, and `wrong` otherwise."""
     last_call = facts.bots[name][-1]
     count = len(facts.calls_of_bot(name, "publish"))
     entry = next(entry for entry in reversed(facts.exits) if entry.name == name)
@@ -480,7 +485,8 @@ def _has_exited(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
-    """Detect a running bot that was silent for a long time without being kept busy by the checker's publications."""
+    """Detect a running bot that sent nothing for a long time, unless the checker's publications were keeping it
+    busy."""
     calls = facts.bots[name]
     end = min(facts.now, facts.end)
     last_call = calls[-1]
@@ -510,10 +516,10 @@ def _fell_silent(facts: Facts, name: str) -> Conclusion | None:
 
 
 def _has_wrong_bursts(name: str, calls: list[ClientCall], burst: int) -> Conclusion | None:
-    """Detect that most run lengths are not a multiple of the burst size.
+    """Detect a bot that usually sends the wrong number of consecutive messages to a channel.
 
-    A bot may pick the same channel again, so with a burst of 10 a run of 20 is right. A run with a refusal does not
-    count, nor does the last one, which may be unfinished.
+    A bot may pick the same channel again, so any multiple of the burst size is valid (20 for a burst of 10). Ignore
+    runs that contain a rejected message, and the last run, which may be unfinished.
     """
     runs = [list(run) for _channel, run in groupby(calls, lambda call: call.channel)][:-1]
     accepted_runs = [run for run in runs if all(call.is_accepted and call.channel for call in run)]

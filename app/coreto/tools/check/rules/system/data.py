@@ -59,7 +59,7 @@ LOST_SHARE = 0.25
 
 
 def _file_lines(facts: Facts) -> list[str]:
-    """Describe the files that hold marks, or that changed."""
+    """Describe the files that contain the checker's test data or that changed during the run."""
     lines = []
     for server in facts.servers:
         latest_files = {file.path: file for scan in disk_scans(facts, server) for file in scan.files}
@@ -79,10 +79,10 @@ def _mark_count(texts: Iterable[str]) -> int:
 
 
 def _found_in_no_file(facts: Facts, sentence: str, call: ClientCall, *, is_overtaken: bool = False) -> Conclusion:
-    """Evaluate data that no scan has found: wrong, but a question if it could be where the checker cannot read it, such
-    as in a database, an encrypted file or a buffer.
+    """Evaluate data that wasn't found in any file. The result is `wrong`, or "no verdict" if the data could be
+    somewhere that the checker cannot read, such as a database, an encrypted file or a buffer.
 
-    `is_overtaken`: data that the server got later is in its files, so this data is not just waiting in a buffer.
+    `is_overtaken` means that newer data has reached the files, which rules out buffering.
     """
     for entry in facts.exits:
         if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.fatal_request(entry):
@@ -160,22 +160,27 @@ def stores_names(facts: Facts) -> Conclusion:
 
 
 def _preexisting_channels(facts: Facts) -> Skipped:
-    """Count the channels of a run in which none was created, as when enough of them came with the project."""
+    """Report the existing channels as untested if none was created during the run, for example because the project
+    ships with enough of them."""
     was_tested = any(call.is_accepted for call in facts.calls_for("create"))
     what = _("channels, none of them created during the check")
     return Skipped(what, 0 if was_tested else len(facts.channels), could_change_verdict=True)
 
 
 def _files_with_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[StoredFile]:
-    """Return the files containing the channels, or the reason there are none. If the files are inconclusive but every
-    server lists its channels after the rerun, they must have been stored: return neither files nor a question."""
+    """Return the files containing the channels, or a `Conclusion` explaining why there are none.
+
+    If the scans are inconclusive but every server lists its channels after the full restart, the channels must have
+    been stored. In that case, return no files and report no problem.
+    """
     result = _files_with_names(facts, "create")
     is_open = isinstance(result, Conclusion) and result.result == "no verdict"
     return [] if is_open and sum(reload.result == "ok" for reload in reloads) == len(facts.servers) else result
 
 
 def _reloads_channels(facts: Facts, rerun: Outage) -> Conclusion | None:
-    """After a restart of all servers, each must list the checker's channels that it had listed and stored."""
+    """Check that, after all servers restart, each still lists the test channels that it had listed and stored
+    before."""
     server = rerun.name
     replies = facts.lists_after_rerun[server]
     stored_texts = stored_by(facts, server, rerun.since)
@@ -245,9 +250,11 @@ def _name_not_stored(facts: Facts, server: str, call: ClientCall, *, is_overtake
 
 
 def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
-    """Detect that the checker's last channel was saved but the login right after it was not. Such a server doesn't save
-    on login; earlier logins reached the file only along with another write. A server that saves on a timer has saved
-    neither, so it isn't flagged."""
+    """Detect a server that saved the checker's last channel but not the login that followed.
+
+    Such a server saves logins only as a side effect of other writes. A server that saves on a timer would have saved
+    neither request, so it isn't flagged.
+    """
     server = rerun.name
     stored_texts = texts_found_in(disk_scans(facts))
     calls = [
@@ -330,8 +337,8 @@ def stores_messages(facts: Facts) -> Conclusion:
 
 
 def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
-    """Detect that many of a server's accepted messages are missing from the files. If only the oldest are missing, it
-    may cap its history, which is only fragile."""
+    """Detect a server that failed to store many of the messages it accepted. If only the oldest are missing, the server
+    may be capping its history, so the result is `fragile`."""
     stored_texts = texts_found_in(disk_scans(facts))
     lost = [call for call in sent_calls if call.mark not in stored_texts]
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent_calls)) or facts.first_action("stop") is None:
@@ -349,7 +356,7 @@ def _loses_messages(facts: Facts, server: str, sent_calls: Sequence[ClientCall])
 
 
 def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Conclusion | None:
-    """Detect a shared file that never holds all its writers' messages at once."""
+    """Detect servers that overwrite each other's messages in a shared file."""
     shared = {file.location for file in shared_files(facts)}
     all_scans = [
         scan for scan in disk_scans(facts) if shared & {file.location for file in scan.files if not file.is_torn}
@@ -370,7 +377,7 @@ def _overwrite_each_other(facts: Facts, sent_calls: Sequence[ClientCall]) -> Con
 
 
 def _judge_volume(files: Sequence[StoredFile], cases: int = 0) -> Conclusion:
-    """Evaluate files that have the data: ok if one is in a volume, else fragile."""
+    """Return `ok` if any of these data files is in a volume, and `fragile` otherwise."""
     paths = name_list(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
@@ -399,7 +406,7 @@ def _forgets_on_restart(facts: Facts, purpose: Purpose) -> Conclusion | None:
 def _forgot_after_outage(
     facts: Facts, outage: Outage, texts_before: frozenset[str], purpose: Purpose
 ) -> Conclusion | None:
-    """Detect that, after an outage, a server's files have none of `texts_before`."""
+    """Detect a server whose files no longer contain any of `texts_before` after an outage."""
     scans_after = disk_scans(facts, outage.name, outage.until)
     # A single scan may catch a file while the server is rewriting it.
     was_read_twice = len(scans_after) >= 2 and all(scan.is_complete for scan in scans_after)
@@ -413,7 +420,7 @@ def _forgot_after_outage(
         sentence += " " + _("The checker had killed it while it was writing its file.")
         conclusion = fragile(sentence, lines=_file_lines(facts), fix=_("write to a temporary file, then rename it"))
         return conclusion._replace(time=outage.since)
-    # A server that keeps only its latest messages has lost the first ones on every server.
+    # If the servers cap their history, the oldest messages will be missing from the other servers too.
     texts_on_other_servers = texts_found_in(
         scan for scan in disk_scans(facts, since=outage.since) if scan.server != outage.name
     )
@@ -460,13 +467,14 @@ def _calls_to_replicate(facts: Facts, server: str) -> list[ClientCall]:
 
 
 def _needs_of_marks(facts: Facts) -> str:
-    """Return the rules that explain missing marks: the publishing and bot rules, if no message was ever accepted. The
-    checker derives its messages from a bot's."""
+    """Return the rules whose failure would explain missing test data: P14 (publishing) and P19 (bots), if no message
+    was ever accepted. The checker needs a bot's message as a template for its own."""
     return "" if any(call.is_accepted for call in facts.calls_for("publish")) else "P14 P19"
 
 
 def _judge_shared_files(facts: Facts) -> Conclusion | None:
-    """Detect servers that share files instead of replicating: wrong if messages are lost, otherwise "differs"."""
+    """Detect servers that share files instead of replicating. The result is `wrong` if messages are lost, and `differs`
+    otherwise."""
     if not (shared := shared_files(facts) or standby_files(facts)):
         return None
     sentence = _(
@@ -479,7 +487,7 @@ def _judge_shared_files(facts: Facts) -> Conclusion | None:
 
 
 def replicates(facts: Facts) -> Conclusion:
-    """Check that what one server has stored reaches the files of every other."""
+    """Check that data stored by one server is replicated to every other server's files."""
     if len(facts.servers) < 2:
         return too_few_servers()
     conclusion = _judge_shared_files(facts) or worst(_has_copies(facts, server) for server in facts.servers)
@@ -487,7 +495,7 @@ def replicates(facts: Facts) -> Conclusion:
 
 
 def _has_copies(facts: Facts, server: str) -> Conclusion:
-    """Check whether one server has what the others stored. What it fetches only after its restart does not count."""
+    """Check that a server has replicated the other servers' data. Data fetched only after a restart does not count."""
     expected = _calls_to_replicate(facts, server)
     messages = [call for call in expected if call.purpose == "publish"]
     if len(messages) < CASES_MIN or not _mark_count(stored_by(facts, server)):
@@ -497,7 +505,7 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
     has_waited = any(
         scan.time - expected[-1].time > SETTLE_SECONDS for scan in disk_scans(facts, server, until=restart)
     )
-    # A server whose files had no mark while it ran writes only when it stops, so its later scans count too.
+    # If no test data reached its files while it ran, the server writes only on shutdown, so include later scans.
     is_buffered = not _mark_count(stored_by(facts, server, until=facts.first_fault_time))
     missing = unstored_calls(facts, server, expected, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:
@@ -526,8 +534,8 @@ def _lacks_names(facts: Facts, server: str, missing: list[ClientCall], expected:
 
 
 def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expected: list[ClientCall]) -> Conclusion:
-    """Evaluate a server that lacks replicated messages: wrong if many, fragile if few, a question if it is not
-    certain."""
+    """Evaluate a server that is missing replicated messages. Return `wrong` if many are missing, `fragile` if only a
+    few are, and "no verdict" if the evidence is inconclusive."""
     sentence = _(
         "{name} is missing {count} of the {total} messages that other servers stored.",
         name=server,
@@ -543,7 +551,7 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
         if not call.mark and call.time > missing[0].time
     } - own_texts
     calls_to_others = [call for call in expected if call.text not in own_texts]
-    # If the last messages that other servers took are all missing, replication has stopped, however few they are.
+    # If the other servers' latest messages are all missing, replication has stopped, even if few were lost in total.
     has_stopped_copying = missing[-CASES_MIN:] == calls_to_others[-CASES_MIN:]
     is_many = len(missing) > LOST_SHARE * len(expected) or has_stopped_copying
     is_certain = all(scan.is_complete for scan in all_scans) and all_scans[-1].time - missing[-1].time > SETTLE_SECONDS
@@ -556,7 +564,8 @@ def _lacks_messages(facts: Facts, server: str, missing: list[ClientCall], expect
 
 
 def catches_up(facts: Facts) -> Conclusion:
-    """Check that a restarted server gets the messages that were sent while it was down. If not, it is only fragile."""
+    """Check that a restarted server receives the messages sent while it was down. A failure is reported as
+    `fragile`."""
     if not facts.kill_outages or not facts.survivors_of(facts.kill_outages[0]):
         return too_few_servers()
     if sharing := _judge_shared_files(facts):

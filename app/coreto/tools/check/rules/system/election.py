@@ -43,12 +43,13 @@ explained by a race."""
 
 
 def _cannot_announce() -> Conclusion:
-    """Return the question for servers that cannot publish. Whether they agree is then left to chance."""
+    """Return "no verdict" for servers that cannot publish announcements, and so could agree on a coordinator only by
+    chance."""
     return question(_("No server can announce a coordinator: no publishing socket ever connected."), needs="P13 P14")
 
 
 def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
-    """Whether survivors asked the reference for its list, and the dead server stayed on it."""
+    """Whether the reference still listed the killed server when the surviving servers requested the list."""
     survivors = facts.survivors_of(outage)
     removal = facts.first_list_without(outage)
     asks = any(
@@ -73,8 +74,11 @@ def _survivors_had_time(facts: Facts, outage: Outage, seconds: float) -> bool:
 
 
 def _nobody_coordinates(facts: Facts) -> list[Outage]:
-    """Return the outages that show a system without any coordinator: the likely ones died in turn, and no server ever
-    named one, called an election, or asked for the time."""
+    """Return the outages that show that the system has no coordinator.
+
+    This is the case if the likely coordinators were killed in turn, yet no server ever named a coordinator, called an
+    election or asked for the time.
+    """
     long_outages = [outage for outage in facts.kill_outages if _survivors_had_time(facts, outage, SHORT_OUTAGE_SECONDS)]
     knows_a_coordinator = (
         facts.coordinator_claims
@@ -126,7 +130,8 @@ def elects(facts: Facts) -> Conclusion:
 
 
 def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> Conclusion:
-    """Evaluate an outage in which a new coordinator was named: wrong if several survivors each took the role."""
+    """Evaluate an outage in which a new coordinator was named. The result is `wrong` if several surviving servers took
+    the role."""
     survivors = facts.survivors_of(outage)
     sentence = _(
         "{seconds} s after {name} went down, {chosen} was the coordinator.",
@@ -155,7 +160,8 @@ def _judge_successor(facts: Facts, outage: Outage, winner: CoordinatorClaim) -> 
 
 
 def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]) -> Conclusion:
-    """Evaluate an outage with no new coordinator: wrong only if the survivors had enough time and traffic."""
+    """Evaluate an outage in which no new coordinator appeared. The result is `wrong` only if the surviving servers had
+    enough time and traffic to notice the failure."""
     sentence = _(
         "The coordinator, {name}, went down. No successor was named within {seconds} s.",
         name=outage.name,
@@ -163,8 +169,8 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
     )
     if not _survivors_had_time(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
         return question(sentence, *survivor_messages[-2:], needs="P25 P29")._replace(time=outage.since)
-    # An election may be hidden in unrecognised messages. Election calls leave the same doubt, unless the servers
-    # requested the time before: they would then ask the winner too, revealing it.
+    # Unrecognised messages may hide an election. Election calls may also have produced an unseen winner, unless the
+    # servers use time requests, which would have revealed the winner.
     used_to_ask = any(request.time < outage.since for request in facts.time_requests)
     unclear_messages = {*facts.unrecognised_peer_messages, *(() if used_to_ask else facts.election_calls)}
     answered = [
@@ -174,9 +180,10 @@ def _no_successor(facts: Facts, outage: Outage, survivor_messages: list[Message]
 
 
 def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
-    """Whether a lone survivor may have become the coordinator without a message, since it has nobody to ask.
+    """Whether the only surviving server may have become the coordinator silently, having no peers to contact.
 
-    It has not if it still names the dead server, or asks it for the time as soon as it is back.
+    This is ruled out if it still names the killed server as coordinator, or asks that server for the time right after
+    the restart.
     """
     if len(facts.survivors_of(outage)) != 1:
         return False
@@ -248,7 +255,8 @@ def _was_topic_subscribed(facts: Facts) -> bool:
 
 
 def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
-    """Evaluate an outage without a new announcement: wrong only if one was due, and the checker would have heard it."""
+    """Evaluate an outage in which no new coordinator was announced. The result is `wrong` only if an announcement was
+    required and the checker would have received it."""
     unread = [
         message
         for message in facts.servers_topic_messages
@@ -317,7 +325,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
 
 
 def _keeps_changing(facts: Facts) -> Conclusion | None:
-    """Return a question if the announced coordinator changes again and again while no server is down."""
+    """Return "no verdict" if the announced coordinator keeps changing while all servers are up."""
     for span in facts.fault_free_spans:
         changes = [new.message for old, new in pairwise(facts.announcements_between(*span)) if old.server != new.server]
         if len(changes) > CHANGES_MAX + len(facts.servers):
@@ -347,9 +355,10 @@ def _has_competing_coordinators(facts: Facts, since: float, until: float) -> Con
 
 
 def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Detect that, after a server's return and the last announcement, C asks B for the time while B asks A.
+    """Detect servers that disagree on the coordinator: C asks B for the time while B asks A. Only requests after the
+    restart and the last announcement count.
 
-    The two requests must take turns. C→B and then B→A may be a change of the coordinator, but C→B, B→A, C→B is not.
+    The requests must alternate. C→B followed by B→A could be a change of coordinator, but C→B, B→A, C→B cannot.
     """
     until = outage.next_fault_time
     since = max([outage.until, *(claim.message.time for claim in facts.announcements_between(outage.until, until))])
@@ -370,8 +379,8 @@ def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
 
 
 def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Return `ok` if every running server syncs with the same coordinator after the restart, or a question if the
-    killed one was never replaced."""
+    """Return `ok` if every running server syncs with the same coordinator after the restart, or "no verdict" if the
+    killed coordinator was never replaced."""
     until = outage.next_fault_time
     since = max([settled_at, *(claim.message.time for claim in facts.announcements_between(settled_at, until))])
     exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled_at, until)
@@ -392,7 +401,7 @@ def _all_ask_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion 
 
 
 def _all_name_one(facts: Facts, outage: Outage, settled_at: float) -> Conclusion | None:
-    """Return `ok` if all followers name one coordinator, or it alone keeps announcing itself."""
+    """Return `ok` if all followers name the same coordinator, or if only one server keeps announcing itself."""
     claims = [claim for claim in facts.coordinator_claims if settled_at < claim.message.time < outage.next_fault_time]
     agreed = {claim.server for claim in claims}
     is_unanimous = {claim.message.author for claim in claims} | agreed >= set(facts.servers)
@@ -421,7 +430,7 @@ def _leaves_servers_out(facts: Facts, outage: Outage) -> Conclusion | None:
     """Detect servers that normally sync clocks but, after a restart, serve many requests with no common coordinator."""
     request_count = facts.edition.numbers.sync_messages or 1
     served_after_restart = facts.answered_calls(outage.name, outage.until, outage.next_fault_time)
-    # Three intervals: the first third is left out, because the election after the return may still go on.
+    # Require three intervals and ignore the first, when the election after the restart may still be in progress.
     if len(served_after_restart) < 3 * request_count or not facts.time_exchanges(0.0, facts.now):
         return None
     since = served_after_restart[len(served_after_restart) // 3].request.time

@@ -1,8 +1,8 @@
 """Helpers for the rules that apply to every message: format (P9), timestamp (P10) and logical clock (P21).
 
-`MessageScope` sorts the messages into three groups. A `demanded` message without the field is wrong. For an `ambiguous`
-one the assignment is unclear, so the result is only "differs". `signals`, such as a worker's READY, have no room for a
-field, and are not judged. They are reported as `Skipped`, like the messages that cannot be decoded.
+`MessageScope` sorts the messages into three groups. A missing field gives the result `wrong` for `demanded` messages,
+but only `differs` for `ambiguous` ones, where the assignment is unclear. `signals`, such as a worker's READY, cannot
+carry fields. They are reported as `Skipped`, as are messages that cannot be decoded.
 """
 
 from __future__ import annotations
@@ -20,17 +20,16 @@ from coreto.wire.codec import UndecodableError
 
 
 def examples(facts: Facts, messages: list[Message]) -> list[Message]:
-    """Return the first message of each of the first three kinds."""
+    """Return up to three example messages, each the first of its kind."""
     first_by_kind = {(message.pattern, facts.meaning.shape(message.wire)): message for message in reversed(messages)}
     return sorted(first_by_kind.values(), key=lambda message: message.number)[:3]
 
 
 def fully_decoded(messages: list[Message]) -> list[Message]:
-    """Return the messages of which every field is known, so that a field that was not found is really absent.
+    """Return the fully decoded messages, in which a missing field is known to be absent.
 
-    Occasionally, the bytes of one binary format happen to be a valid value of another, and are misread. So a message in
-    another format than the usual one is left out if that format is rare, or if the usual format can read it too. JSON
-    is always accepted.
+    Data in one binary format is occasionally misread as another. A message that isn't in the system's usual format is
+    therefore excluded if its format is rare, or if it also parses in the usual format. JSON is always accepted.
     """
     formats = Counter(message.wire.format for message in messages)
     usual_format = max(formats, key=formats.__getitem__, default="")
@@ -65,10 +64,10 @@ def signals_left_out(scope: MessageScope) -> list[Skipped]:
 
 
 def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) -> Skipped:
-    """Describe messages that could not be read well enough to judge them.
+    """Return a `Skipped` entry for messages that could not be decoded well enough to evaluate.
 
-    They could change the verdict if they make up most of a program's `demanded` messages of one kind. Otherwise the
-    readable ones are representative, as they are when only one or two were misread as another format.
+    They can affect the verdict only if they make up most of a program's `demanded` messages of one kind. Otherwise, or
+    if just one or two were misread as another format, the decoded messages are considered representative.
     """
 
     def kind(message: Message) -> tuple[str, str, str]:
@@ -89,7 +88,8 @@ def undecoded(facts: Facts, messages: list[Message], demanded: list[Message]) ->
 
 
 def _bare_publications(facts: Facts, messages: list[Message]) -> list[Message]:
-    """Return the publications that are only a client's text or a server's name, and so cannot hide another field."""
+    """Return the publications that consist solely of a chat text or a server name, and so cannot contain other
+    fields."""
     known_texts = {call.text for call in facts.calls} | facts.meaning.server_names().keys()
     return [
         message
@@ -102,9 +102,9 @@ def _bare_publications(facts: Facts, messages: list[Message]) -> list[Message]:
 
 
 def has_field(facts: Facts, scope: MessageScope, lacks_field: Callable[[Message], bool], template: str) -> Conclusion:
-    """Check that every fully decoded message has a field.
+    """Check that every fully decoded message contains a required field.
 
-    `template` is the sentence about the messages without it, with the placeholders `count`, `total` and `names`.
+    `template` is the failure message, with the placeholders `count`, `total` and `names`.
     """
     messages = [*scope.demanded, *scope.ambiguous]
     examined = dict.fromkeys([*fully_decoded(messages), *_bare_publications(facts, messages)])

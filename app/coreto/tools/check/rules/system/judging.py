@@ -3,15 +3,15 @@
 The checker infers what a group's messages mean, and can get it wrong. When in doubt, it turns the result into a
 *question*: "no verdict", for the teacher to decide.
 
-- A result stands only if it is the same without the guessed rows of the reading (`_resting_on_guess`).
-- A `wrong` for a missing message becomes a question if the checker itself may have caused that, or the capture has gaps
+- A result stands only if it doesn't depend on a guessed meaning (`_resting_on_guess`).
+- A failure due to a missing message becomes a question if the checker may be responsible, or the capture has gaps
   (`_unless_excused`).
-- An `ok` becomes a question if a finding of the tap contradicts it (`_unless_contradicted`).
-- A group's own correction of the reading cannot turn a `wrong` into points (`_overturned_by_the_group`).
-- A question shows its evidence (`_with_evidence`). If another rule's failure explains it, it becomes "not reached", so
-  that one cause, such as a crash, gives only one question (`_with_first_causes`).
-- A result counts what its rule skipped (`_with_coverage`). If that could change the verdict, a passing result becomes a
-  question (`_unless_skipped`).
+- An `ok` result becomes a question if one of the tap's findings contradicts it (`_unless_contradicted`).
+- A group cannot turn a failure into a pass just by correcting an inferred meaning (`_overturned_by_the_group`).
+- Evidence is attached to each question (`_with_evidence`). A question explained by another rule's failure becomes "not
+  reached", so that a single cause, such as a crash, is reported once (`_with_first_causes`).
+- Each result reports the cases that its rule skipped (`_with_coverage`). If they could change the verdict, a passing
+  result becomes a question (`_unless_skipped`).
 """
 
 from __future__ import annotations
@@ -74,7 +74,8 @@ def conclusions(
 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
-    """Turn a `wrong` that the group's correction would make pass into a question: the teacher decides who is right."""
+    """Return "no verdict" if a failed rule passes only with the group's own correction, leaving the decision to the
+    teacher."""
     reason = _(
         "The group corrected how Coreto interprets its messages and containers. If the correction is right, the "
         "result is: {result}.",
@@ -84,10 +85,10 @@ def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> 
 
 
 def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Make a question depend on P1 (no container crashes) if a crash explains it.
+    """Attribute a missing verdict to P1 (no container crashes) if a crash explains it.
 
-    This applies if the question names the crashed program or concerns something never observed. A crashed bot doesn't
-    explain the latter while other bots are working.
+    This applies if the conclusion names the crashed program, or if the expected behaviour was never observed. In the
+    second case, a crashed bot is no explanation as long as other bots are working.
     """
     if conclusion.result != "no verdict" or not facts.crashed_containers or conclusion.rows or rule.number == "P1":
         return conclusion
@@ -104,7 +105,8 @@ def _after_crash(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conc
 
 
 def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
-    """Add what was skipped. An `ok` also says how many cases it examined, and what its rule never examines."""
+    """Append the list of skipped items to a conclusion's text. For an `ok` result, also give the number of cases
+    examined and any part of the requirement that the rule never tests."""
     sentences = [conclusion.sentence]
     left_out = [f"{entry.what} ({entry.total})" for entry in conclusion.skipped]
     if conclusion.result == "ok":
@@ -116,8 +118,8 @@ def _with_coverage(rule: SystemRule, conclusion: Conclusion) -> Conclusion:
 
 
 def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[MeaningRow]) -> list[MeaningRow]:
-    """Return the guessed rows that may be the very messages that a rule did not find. For example, the rule looks for
-    heartbeats, no row has that meaning, and a row that was guessed to be "time" could have it."""
+    """Return the rows whose guessed meaning may hide the messages that a rule failed to find. For example, if no
+    heartbeats were found, messages guessed to be time requests could really be heartbeats."""
     missing = set(rule.purposes) - {row.meaning for row in reading}
     return [row for row in reading if row.basis == "guessed" and missing.intersection(row.choices)]
 
@@ -143,7 +145,7 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
 
 
 def _unless_skipped(conclusion: Conclusion) -> Conclusion:
-    """Turn a passing result into a question if something that the rule skipped could change it."""
+    """Change a passing result to "no verdict" if the cases that the rule skipped could affect it."""
     decisive = [entry for entry in conclusion.skipped if entry.could_change_verdict]
     if not decisive or not PASSED.get(conclusion.result):
         return conclusion
@@ -163,7 +165,7 @@ def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Con
 
 
 def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Conclusion:
-    """Turn a conclusion into a question that points to the guessed rows on which it depends."""
+    """Change a conclusion to "no verdict", citing the guessed meanings that it depends on."""
     if conclusion.result != "no verdict":
         reason = _(
             "This is based on a guess about what a message means. If the guess is right, the result is: {result}.",
@@ -174,7 +176,8 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
 
 
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Turn a `wrong` into a question if the capture has gaps, or the checker's own request had stopped a program."""
+    """Change a `wrong` result to "no verdict" if the capture has gaps, or a checker request made a program stop
+    responding."""
     if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
         return _as_question(conclusion, _("But some of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
@@ -188,8 +191,8 @@ def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
 
 
 def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> Conclusion:
-    """Turn an `ok` into a question if a finding of the tap contradicts it. A finding that the tap has only inferred may
-    be due to a race, so it counts only if it is frequent."""
+    """Change an `ok` result to "no verdict" if one of the tap's findings contradicts it. Inferred findings may be
+    caused by races, so they count only if they are frequent."""
     for finding in findings_about_group(facts):
         if (
             finding.code in rule.contradicted_by
@@ -204,7 +207,8 @@ def _unless_contradicted(rule: SystemRule, conclusion: Conclusion, facts: Facts)
 
 
 def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, reading: Sequence[MeaningRow]) -> Conclusion:
-    """Attach the rows that could resolve a question, plus fallback evidence if its rule cited none."""
+    """Add evidence to a "no verdict" result: the inferred meanings that the teacher could correct, plus default
+    evidence if the rule cited none."""
     if conclusion.result != "no verdict":
         return conclusion
     doubtful_rows = [
@@ -224,7 +228,7 @@ def _with_evidence(rule: SystemRule, conclusion: Conclusion, facts: Facts, readi
 def _with_work_of_survivors(
     conclusion: Conclusion, facts: Facts, rows: Sequence[MeaningRow], outage: Outage
 ) -> Conclusion:
-    """Give a question about an outage its evidence: what the other servers sent and printed after the kill."""
+    """Attach the surviving servers' messages and output after the kill as evidence for a "no verdict" result."""
     first_messages = (
         next((message for message in row.messages if outage.since < message.time < outage.until), None) for row in rows
     )
@@ -237,7 +241,8 @@ def _with_work_of_survivors(
 
 
 def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[str]:
-    """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
+    """Return log lines from the containers named in the conclusion, falling back to the containers that the rule
+    applies to."""
     containers = [member.name for member in facts.record.members]
     named_containers = [name for name in containers if name in conclusion.sentence]
     containers_with_role = [name for role in rule.about_roles or ["server"] for name in facts.hosts_with_role(role)]
@@ -250,9 +255,10 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
 
 
 def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: Facts) -> dict[SystemRule, Conclusion]:
-    """Turn each question that another rule's failure explains into "not reached", and name that rule.
+    """Change "no verdict" to "not reached" wherever another rule's failure is the cause, and name that rule.
 
-    A question's `needs` are followed through other questions, until a rule is wrong or shows a failure.
+    To find the cause, follow `needs` through other rules without a verdict until reaching one that is `wrong` or
+    reports a failure.
     """
     by_number = {rule.number: conclusion for rule, conclusion in conclusion_by_rule.items()}
 
@@ -285,7 +291,7 @@ def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: 
 
 
 def findings_about_group(facts: Facts) -> list[FindingSummary]:
-    """Return the tap's findings that neither the checker's requests nor its faults have caused."""
+    """Return the tap's findings, excluding those caused by the checker's requests or injected faults."""
     return [
         finding
         for finding in facts.summary.findings
@@ -297,8 +303,8 @@ def findings_about_group(facts: Facts) -> list[FindingSummary]:
 
 
 def explanations(rule: SystemRule, conclusion: Conclusion, facts: Facts) -> list[FindingSummary]:
-    """Return the tap's findings that explain a verdict. Findings from the time of a fault count only for the rule about
-    availability, which judges just that time."""
+    """Return the tap's findings that explain a verdict. Findings during an injected fault are used only for the
+    availability rule, which evaluates that period."""
     if conclusion.result in ("ok", "not reached"):
         return []
     findings = findings_about_group(facts)

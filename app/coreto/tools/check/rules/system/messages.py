@@ -58,7 +58,7 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
 """A reply needs one of these fields."""
 CRASH_LINES = 6
 UNKNOWN_FORMAT_ONE_IN = 10
-"""One message in this many may have an uncertain format without causing a question: short bodies are easily misread."""
+"""Tolerate an uncertain format in one out of this many messages, because short bodies are easily misread."""
 MOMENT_SECONDS = 2.0
 """To find a frozen timestamp, time is cut into *moments* of this length. A timestamp that counts seconds must change
 from one to the next."""
@@ -78,7 +78,7 @@ def starts(facts: Facts) -> Conclusion:
 
 
 def _describe_crashes(facts: Facts) -> Conclusion:
-    """Return a question showing each crashed container's error. The result isn't `wrong` because the checker's own
+    """Return "no verdict" with each crashed container's error. The result isn't `wrong` because the checker's own
     limits may be the cause. Replicas with identical output are shown once."""
     first = facts.crashes[0]
     sentence = _(
@@ -107,7 +107,7 @@ def speaks_zeromq(facts: Facts) -> Conclusion:
 
 
 def has_replicas(facts: Facts) -> Conclusion:
-    """Check that as many servers and bots run as the assignment requires."""
+    """Check that the required numbers of servers and bots are running."""
     numbers = facts.edition.numbers
     return _has_enough(facts, numbers.servers or 1, numbers.bots or 1, "")
 
@@ -125,10 +125,10 @@ def has_replicas_for_members(facts: Facts) -> Conclusion:
 
 
 def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusion:
-    """Compare the live servers and bots with these minimums; `reason` is added to the sentence.
+    """Check the numbers of running servers and bots against these minimums. `reason` is appended to the explanation.
 
-    Too few is wrong only if the idle or crashed containers could not make up the number, since each may be a missing
-    program. Otherwise it is a question.
+    Idle or crashed containers could be the missing programs. If they could cover the shortfall, there is no verdict;
+    otherwise the result is `wrong`.
     """
     live_servers = set(facts.servers) - facts.crashed_containers
     live_bots = facts.bots.keys() - facts.crashed_containers
@@ -186,7 +186,7 @@ def has_envelope(facts: Facts) -> Conclusion:
 
 
 def _refuses_well_formed(facts: Facts) -> Conclusion | None:
-    """Return a question if the servers refused every request for a service, even the checker's valid ones.
+    """Return "no verdict" if the servers rejected every request for a service, including the checker's valid requests.
 
     They may expect different field names, which the traffic can't reveal. An existing channel or an unknown recipient
     is a valid reason to refuse.
@@ -230,10 +230,10 @@ def _expected_envelopes(facts: Facts) -> Iterator[tuple[Message, str, tuple[str,
 
 
 def _expected_service(facts: Facts, request: Message, used_services: set[tuple[str, str]]) -> str:
-    """Return the name that the assignment gives to a request's service, or "" if the request is the group's addition.
+    """Return the assignment's name for a request's service, or "" if the group added the service itself.
 
-    A request with a name of its own is an addition if its sender also uses the assignment's name for that purpose.
-    Servers may also ask the reference for more than the assignment names.
+    A non-standard service counts as an addition if its sender also uses the standard service for the same purpose.
+    Servers may also send the reference requests that the assignment doesn't define.
     """
     sent_service = str(request.value_of("service"))
     expected_service = SERVICES.get(facts.purpose(request), "")
@@ -248,8 +248,8 @@ def _expected_service(facts: Facts, request: Message, used_services: set[tuple[s
 def has_format(facts: Facts) -> Conclusion:
     """Check that messages use a format that the assignment allows, such as MessagePack.
 
-    Start with the messages that the requirement clearly covers, where another format is wrong. Then add the ambiguous
-    ones, where it is only "differs".
+    First check the messages that the requirement clearly covers; a violation there gives the result `wrong`. Then
+    include the ambiguous messages, where a violation gives only `differs`.
     """
     allowed_formats: set[str] = {*facts.edition.formats}
     if "binary" in allowed_formats:
@@ -281,10 +281,11 @@ def _format_sentence(messages: list[Message]) -> str:
 
 
 def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
-    """Return those messages whose format is beyond doubt; `total` counts all that were examined.
+    """Return the messages whose format was identified with certainty. `total` is the number of messages examined.
 
-    A decoded map or list is certain. A short Protobuf message can look like text, so text counts only without control
-    characters, and if it recurs. Almost any bytes can be read as Protobuf, so that counts only if most messages are.
+    A decoded map or list is always trusted. A short Protobuf message can look like text, so text is trusted only if it
+    occurs repeatedly and has no control characters. Almost any bytes parse as Protobuf, so Protobuf is trusted only if
+    most messages use it.
     """
     decoded = [message for message in messages if message.wire.format not in ("text", "bytes", "protobuf")]
     if structured := [message for message in decoded if isinstance(message.wire.value, dict | list)]:
@@ -333,8 +334,8 @@ def _lacks_time(message: Message) -> bool:
 
 
 def _precise_times(message: Message) -> frozenset[object]:
-    """Return the values in a message that could be a time. Return none if one has no seconds, such as `12:30`: two such
-    times may legitimately be equal."""
+    """Return a message's possible timestamps. Return nothing if any of them lacks seconds, as in `12:30`, because such
+    timestamps can legitimately repeat."""
     times = frozenset(
         leaf.value for leaf in message.leaves if message.may_be_time(leaf) and not isinstance(leaf.value, list | dict)
     )
@@ -349,10 +350,10 @@ def _echoes_time(request: Message, reply: Message) -> bool:
 
 
 def _has_frozen_timestamp(messages: list[Message]) -> Conclusion | None:
-    """Detect a program that reuses one timestamp for a long time, across different messages and several moments.
+    """Detect a program that keeps sending the same timestamp in different messages over a long period.
 
-    A single message may have been queued, so one moment is inconclusive. Publications and replies that echo their
-    request's time are excluded: their timestamp may come from another program.
+    Messages may have been queued, so the repeats must span several windows of `MOMENT_SECONDS`. Publications and
+    replies that echo their request's time are excluded: their timestamp may come from another program.
     """
     messages_by_timestamp: dict[tuple[str, frozenset[object]], list[Message]] = defaultdict(list)
     for message in messages:

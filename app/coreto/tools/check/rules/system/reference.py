@@ -35,7 +35,8 @@ from coreto.tools.check.system.timeline import Outage
 
 
 def _without_reference(facts: Facts) -> Conclusion:
-    """Evaluate a system in which no reference was recognised: wrong, unless a container of unknown role may be it."""
+    """Evaluate a system in which no reference was recognised. The result is `wrong` unless an unidentified container
+    could be the reference."""
     if not facts.servers:
         return question(_("No server was recognised."))
     sentence = _("There is no reference container: the servers never contact one.")
@@ -83,14 +84,14 @@ def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusi
         and len(facts.ranks) == len(facts.servers) - 1
         and 1 in facts.ranks.values()
     ):
-        return None  # all others have ranks, among them 1, so this one probably has 0, which Protobuf leaves out
+        return None  # probably rank 0, which Protobuf omits: all other servers have ranks, including rank 1
     if all(reply.is_transparent and not _possible_ranks(facts, reply) for reply in replies):
         return wrong(_("The reference never sent {name} a rank.", name=server), requests[0], replies[0])
     return question(_("No rank was recognised for {name}.", name=server), requests[0], replies[0])
 
 
 def _possible_ranks(facts: Facts, reply: Message) -> list[Leaf]:
-    """Return what could be a rank, however it is written."""
+    """Return the fields of a reply that could hold a rank, as a number or as text."""
     clock = facts.meaning.clock(reply.wire)
     kind = facts.meaning.kind(reply.wire)
     servers = facts.meaning.server_names()
@@ -156,7 +157,8 @@ def _lists_without(facts: Facts, server: str) -> Skipped:
 
 
 def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
-    """Detect when a list after the first fault has a server twice, as when a restart adds a second entry."""
+    """Detect a duplicate server in a list sent after the first fault, for example because a restart added a second
+    entry."""
     if reply.time <= facts.first_fault_time:
         return None
     entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
@@ -178,7 +180,8 @@ def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
 
 
 def _list_after_death(facts: Facts, outage: Outage) -> Conclusion | None:
-    """Evaluate the lists during one outage; return None if they do not show whether the dead server is removed."""
+    """Check that the reference removes the killed server from its list during an outage. Return None if the lists are
+    inconclusive."""
     if (removal := facts.first_list_without(outage)) is not None:
         seconds = round(removal.time - outage.since)
         return ok(
@@ -300,8 +303,8 @@ def _falls_silent(facts: Facts, server: str, heartbeats: list[Message], end: flo
 def _overdue_seconds(facts: Facts, server: str, heartbeats: list[Message]) -> float:
     """Return the seconds of silence after which a heartbeat is overdue.
 
-    A timer-driven server may still send it, so it gets the most time. One that has kept to the required message count
-    gets less, and one that must count messages but never sent a heartbeat gets none.
+    The limit is longest for a server that may be using a timer, and shorter for one that has so far followed the
+    required message count. It is zero for a server that must count messages but has never sent a heartbeat.
     """
     demanded_interval = facts.edition.numbers.heartbeat_messages
     if demanded_interval and not facts.heartbeats(server):

@@ -46,9 +46,10 @@ def answers(facts: Facts) -> Conclusion:
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
-    """Detect when a server left requests unanswered: wrong if it does so systematically, fragile if occasionally.
+    """Detect a server that left requests unanswered. The result is `wrong` if this is systematic, and `fragile` if it
+    is occasional.
 
-    Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive.
+    Count only bot requests that no other server answered, and only if this server was up and had time to reply.
     """
     end = min([facts.first_fault_time, facts.now, *(entry.time for entry in facts.exits if entry.name == server)])
     ignored = [
@@ -80,7 +81,8 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
 
 
 def _reply_never_arrives(facts: Facts) -> Conclusion | None:
-    """Detect when a server answered a bot's last request long before any fault, and the reply never arrived."""
+    """Detect a lost reply: a server answered a bot's last request well before any fault, but the bot never received the
+    reply."""
     last_calls = {calls[-1] for name, calls in facts.bots.items() if name not in facts.exited_containers}
     until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
     for server in facts.servers:
@@ -138,7 +140,7 @@ def _judge_login(facts: Facts, bot: str) -> Conclusion | None:
 
 
 def lists_channels(facts: Facts) -> Conclusion:
-    """Check that a channel that a server has accepted is in its later lists."""
+    """Check that a newly created channel appears in the same server's later channel lists."""
     for server, call, later_list, is_listed in facts.creations:
         if not is_listed:
             sentence = _(
@@ -162,7 +164,8 @@ def lists_channels(facts: Facts) -> Conclusion:
 
 
 def _refuses_channels(facts: Facts) -> Conclusion | None:
-    """Detect servers that refused every channel creation, even a bot's request for an unlisted name."""
+    """Detect servers that rejected every attempt to create a channel, including a bot's attempt with a name not yet
+    listed."""
     calls = facts.calls_for("create", facts.first_fault_time)
     calls_for_new_channels = [
         call for call in calls if call.request.sender != VISITOR and call.channel not in facts.listed_channels

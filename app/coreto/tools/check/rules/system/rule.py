@@ -3,13 +3,13 @@
 A rule is a function from the `Facts` of a run to a `Conclusion`. The results are:
 
     ok          the rule was seen to hold
-    wrong       the assignment is broken
-    fragile     it works until something fails
-    differs     the assignment leaves this open, and other programs do it differently
-    no verdict  a question for the teacher: the check could not be sure
+    wrong       a requirement of the assignment is violated
+    fragile     the system works only until something fails
+    differs     the assignment leaves this behaviour open, and other programs behave differently
+    no verdict  the evidence is inconclusive, so the teacher decides; also called a *question*
 
-In a question, `needs` names the rules whose failure would explain it. In a `wrong`, `unless` holds messages that were
-not understood, which turn it into a question.
+For a question, `needs` names the rules whose failure would explain it. For a `wrong` result, `unless` lists
+unrecognised messages; if there are any, the result becomes a question.
 
 Rules are built from helpers that each detect one situation, usually a failure. A helper returns a `Conclusion` if it
 finds that situation, and None otherwise. `a() or b()` thus gives the first finding, and `worst` the most severe.
@@ -33,17 +33,17 @@ _WORST_FIRST = "wrong", "fragile", "no verdict", "differs", "ok"
 
 
 class Skipped(NamedTuple):
-    """Programs, messages or files that a rule is about, but did not judge: they were silent, undecodable or excused."""
+    """Programs, messages or files that a rule could not evaluate because they were inactive, undecodable or exempt."""
 
     what: str
     total: int
     could_change_verdict: bool = False
-    """If so, a result that would earn the rule's points becomes a question."""
+    """If true, a passing result becomes "no verdict"."""
     examples: Sequence[Message] = ()
 
 
 class Conclusion(NamedTuple):
-    """The result of a rule, what was seen, and the messages and other lines that show it."""
+    """A rule's result, with an explanation and the supporting messages and other evidence."""
 
     result: Result
     sentence: str
@@ -64,7 +64,7 @@ class Conclusion(NamedTuple):
     cases: int = 0
     """For ok: how many cases were examined."""
     skipped: Sequence[Skipped] = ()
-    """What this run left unexamined, beyond what the rule never examines."""
+    """Items skipped in this run, in addition to those that the rule never examines."""
 
     def skipping(self, *skipped: Skipped) -> Conclusion:
         """Return a copy with additional skipped entries, dropping those whose total is 0."""
@@ -119,7 +119,7 @@ def worst(candidates: Iterable[Conclusion | None]) -> Conclusion | None:
 
 
 def ok_if_enough(messages: Sequence[Message | None], cases_min: int = 1, needs: str = "") -> Conclusion:
-    """Conclude that a rule holds in these messages, if there are enough of them."""
+    """Return `ok` if there are at least `cases_min` supporting messages."""
     if len(messages) < cases_min:
         return question(_("Too few messages could be examined."), *messages, needs=needs)
     return ok("", messages[0], cases=len(messages))
@@ -142,8 +142,8 @@ def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[s
 
 
 def question_about_unknown_roles(facts: Facts) -> Conclusion | None:
-    """Return a question if a program that a rule did not find may exist after all: a container has no known role, or
-    has crashed. Return None if there is no such container. Bots do not count, since no rule looks for one this way."""
+    """Return "no verdict" if a crashed or unidentified container could be the program that a rule failed to find;
+    otherwise None. Bots are ignored, since no rule uses this function to look for them."""
     crashed = {entry.name for entry in facts.crashes}
     silent = sorted(
         name for name in {*facts.containers_without_role, *crashed} if facts.presumed_role(name) != "client"

@@ -68,7 +68,8 @@ def _judge_publications(facts: Facts, printout: Printout) -> Conclusion:
 
 
 def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
-    """Evaluate messages that are missing from a log: wrong, unless the checker itself has left out lines of it."""
+    """Evaluate messages that are missing from a log. The result is `wrong`, or "no verdict" if the checker dropped some
+    log lines."""
     lines = lines_around(facts, printout.name, printout.missing[0].time)
     if not printed_messages.has_complete_log(facts, printout.name):
         return question(sentence + " " + _("But it printed so much that some lines were dropped."), printout.missing[0])
@@ -79,7 +80,7 @@ def _not_printed(facts: Facts, printout: Printout, sentence: str) -> Conclusion:
 
 
 def _prints_for_others(facts: Facts, name: str) -> bool:
-    """Whether a bot printed a text that only others sent. Then it may only be slow."""
+    """Whether a bot printed any message sent only by other clients. If so, it may just be slow to print the rest."""
     own_texts = {call.text for call in facts.bots[name]}
     output = "\n".join(entry.text for entry in facts.log(name))
     # A short string such as `oi` could appear in the output by chance.
@@ -89,8 +90,8 @@ def _prints_for_others(facts: Facts, name: str) -> bool:
 
 
 def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Detect that no printed publication includes its channel, send time and receive time. Search the line with its
-    mark, or nearby lines if a publication spans several."""
+    """Detect a bot that never prints a publication complete with its channel, send time and receive time. Search the
+    line containing the test message, and nearby lines if publications span several lines."""
     lines = [entry.text for entry in facts.log(printout.name)]
     sent_marks = {call.mark for call in facts.calls_for("publish")}
     marks_by_line = [sent_marks.intersection(MARK.findall(line)) for line in lines]
@@ -120,7 +121,8 @@ def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
 
 
 def _prints_on_one_line(lines: list[str], marks_by_line: list[set[str]]) -> bool:
-    """Whether each publication takes one line: different ones follow each other directly, or each has both times."""
+    """Whether publications are printed one per line. This is assumed if adjacent lines hold different publications, or
+    each line has both the send and receive times."""
     neighbours = sum(
         bool(marks and next_marks and marks != next_marks) for marks, next_marks in pairwise(marks_by_line)
     )
@@ -156,8 +158,9 @@ def _is_mostly_missing(printout: Printout) -> bool:
 
 
 def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Detect a program that usually prints messages without their Lamport timestamp. This is only "differs": groups
-    disagree on whether a clock counts as content, and whether the requirement goes beyond chat messages."""
+    """Detect a program that usually prints messages without their Lamport timestamp. The result is only `differs`,
+    because groups disagree on whether the timestamp counts as content, and whether the requirement goes beyond chat
+    messages."""
     name, in_log, missing, _waiting = printout
     if not _is_mostly_missing(printout):
         return None
@@ -174,7 +177,7 @@ def _lacks_clock_values(facts: Facts, printout: Printout) -> Conclusion | None:
 
 
 def _judge_exchange(facts: Facts, printout: Printout) -> Conclusion | None:
-    """Detect when a program's log lacks all or most of these messages."""
+    """Detect a program that failed to print all or most of these messages."""
     name, in_log, missing, _waiting = printout
     if not missing or (in_log and not _is_mostly_missing(printout)):
         return None

@@ -1,4 +1,4 @@
-"""Finds the programs that a rule is about, but could not judge because they took no part in the chat."""
+"""Finds the programs that a rule could not evaluate because they took no part in the chat."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ _FAILED_CONNECTIONS = ("unresolved", "wrong_socket", "refused", "unreachable")
 
 
 def silent_programs(rule: SystemRule, facts: Facts) -> Iterator[Skipped]:
-    """Yield the silent containers that may have a role in `rule.judges_each`: those that failed, then the others."""
+    """Yield the inactive containers that may have one of the roles in `rule.judges_each`, starting with those that
+    appear to have failed."""
     if not rule.judges_each:
         return
     # A server talks to the reference even if no client reaches it.

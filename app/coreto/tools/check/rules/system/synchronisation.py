@@ -30,7 +30,8 @@ from coreto.tools.check.system.time_shift import reactions
 
 
 def asks_for_time(facts: Facts) -> Conclusion:
-    """Check that each follower asks the coordinator for the time at the required interval, gets it, and uses it."""
+    """Check that each follower asks the coordinator for the time at the required interval, receives a reply, and
+    adjusts its clock."""
     if len(facts.servers) < 2:
         return too_few_servers()
     since, until = facts.synchronised_span
@@ -47,7 +48,7 @@ def asks_for_time(facts: Facts) -> Conclusion:
 
 
 def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Detect when no time request got a successful reply that may contain a time."""
+    """Detect a system whose time requests all fail: each is unanswered, rejected, or answered without a time."""
     replies = facts.replies_to(requests)
     successes = [reply for reply in replies if not facts.meaning.is_refusal(reply.wire)]
     if any(not reply.is_transparent or any(map(reply.may_be_time, reply.leaves)) for reply in successes):
@@ -59,8 +60,8 @@ def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
 
 
 def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
-    """Return a question if every reply may be a refusal in unknown words: it has an unusual status, and at most one
-    time, which may be just its timestamp."""
+    """Return "no verdict" if every reply could be an unrecognised error. Such a reply has an unusual status and at most
+    one time value, which may be just its own timestamp."""
     replies = facts.replies_to(requests)
     if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
         return question(
@@ -85,10 +86,10 @@ def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusio
 
 
 def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
-    """Detect when a follower never asks for the time, asks too rarely, or stops asking.
+    """Detect a follower that never asks for the time, asks too rarely, or stops asking.
 
-    A server that stops may have become the coordinator itself. So that is wrong only if it had kept to the required
-    interval before, or if no election followed its last request.
+    A server may stop asking because it has become the coordinator. Stopping therefore counts as a failure only if the
+    server had been following the required interval, or if no election followed its last request.
     """
     demanded_interval = facts.edition.numbers.sync_messages or 1
     span = facts.synchronised_span
@@ -116,7 +117,7 @@ def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conc
 
 
 def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
-    """Whether a request was answered, and no election followed in which its sender may have become the coordinator."""
+    """Whether a request was answered and no later election could have made its sender the coordinator."""
     since, until = facts.synchronised_span
     elections = (*facts.election_calls, *facts.servers_topic_messages)
     return request in facts.time_exchanges(since, until) and not any(
@@ -125,7 +126,8 @@ def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
 
 
 def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
-    """Detect when a server did three intervals' work without asking for the time; wrong only if `is_certain`."""
+    """Detect a server that answered three sync intervals' worth of requests without asking for the time. The result is
+    `wrong` if `is_certain` is true, and "no verdict" otherwise."""
     served_calls = facts.answered_calls(server, since, facts.synchronised_span[1])
     count = sum(served_call.call.purpose in ("publish", "list") for served_call in served_calls)
     if count < 3 * (facts.edition.numbers.sync_messages or 1):
@@ -143,9 +145,10 @@ def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain
 
 
 def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
-    """Check whether the followers' timestamps moved when the checker put the coordinator's time forward.
+    """Check whether the followers' timestamps changed after the checker advanced the coordinator's time.
 
-    A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question.
+    A server may correct its clock without using it for timestamps, so unchanged timestamps give "no verdict" rather
+    than a failure.
     """
     sentence = _("Time requests: {count}.", count=len(requests)) + " "
     if not (follower_reactions := reactions(facts)):
@@ -166,7 +169,7 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
 
 
 def _never_asks(facts: Facts) -> Conclusion:
-    """Evaluate a system in which no server asked for the time in the synchronised span."""
+    """Evaluate a system in which no server asked for the time during `facts.synchronised_span`."""
     if facts.time_requests:
         return question(
             _("The servers only asked for the time after the checker had killed one of them."), facts.time_requests[0]
