@@ -71,7 +71,7 @@ def test_simulation_prints_its_seeds_and_then_its_results():
     assert "runs: 2" in rest
 
 
-@pytest.mark.parametrize(("language", "words"), [("pt", "laboratório"), ("en", "laboratory")])
+@pytest.mark.parametrize(("language", "words"), [("pt", "laboratório"), ("en", "distributed systems lab")])
 def test_help_is_in_the_language_set_in_the_environment(monkeypatch, language, words):
     plain = environment()
     monkeypatch.setattr("tests.support.program.environment", lambda: {**plain, "CORETO_LANG": language})

@@ -103,7 +103,7 @@ def test_journal_beyond_the_limit_is_refused(tmp_path, monkeypatch, grows):
     monkeypatch.setattr(journal_file, "READ_BYTES_MAX", 200)
     if grows:
         monkeypatch.setattr(Path, "stat", lambda _path, **_how: os.stat_result((0,) * 10))
-    with pytest.raises(journal_file.JournalError, match="has more than"):
+    with pytest.raises(journal_file.JournalError, match="is larger than"):
         journal_file.read_journal(path)
 
 

@@ -129,7 +129,7 @@ def test_mistake_is_named_with_its_file_and_line(tmp_path, old, new, line, cause
     [
         (b"", "title"),
         (b"PK\x03\x04", "is a formatted document"),
-        (b"#" * 100_001, "more than"),
+        (b"#" * 100_001, "is larger than"),
         ("# é\n".encode() + b"\xff", "UTF-8"),
     ],
     ids=["empty", "word", "large", "damaged"],
@@ -152,7 +152,7 @@ def test_folder_lists_good_lessons_beside_the_mistakes_and_a_bad_upload_replaces
     assert [plan.lesson.name for plan in found] == ["aula2.md", "aula10.md"]
     assert [problem.partition(":")[0] for problem in problems] == ["broken.txt, line 1"]
     monkeypatch.setattr(own_lessons, "FILES_MAX", 3)
-    with pytest.raises(LessonError, match="lists 3 lessons"):
+    with pytest.raises(LessonError, match="lists at most 3 lessons"):
         own.add("more.md", PLAN.encode())
 
 

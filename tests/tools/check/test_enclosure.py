@@ -116,7 +116,7 @@ def test_programs_do_not_get_the_libraries_of_the_packaged_program(monkeypatch):
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("run = 'node \"main.js'", r"check.toml:2: .*not closed"),
+        ("run = 'node \"main.js'", r"check.toml:2: .*unclosed quote"),
         ('run = ""', "the command that starts"),
         ('run = "x"\ntype = [["Nome"]]', "at least one answer"),
     ],
