@@ -139,7 +139,9 @@ class Disk:
     def sync(self, persist: Persist) -> None:
         """Write the changes of a `Persist` effect to the disk."""
         for repair in persist.repairs:
-            self._repair(repair)
+            # One batch at a time, so that `watch` sees each batch after its new predecessor.
+            for batch in repair.batches:
+                self._repair(RepairWrite(batch.first, batch.last, (batch,)))
         for change in persist.log:
             self.watch(self, change)
             if isinstance(change, Batch):

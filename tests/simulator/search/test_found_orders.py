@@ -3,6 +3,10 @@
 from tests.simulator.search.trial import RECOVER, replay
 
 
+def failure_of(script):
+    return replay([*map(str.strip, script.strip().splitlines()), RECOVER]).failure
+
+
 def test_join_does_not_bounce_forever_between_two_stale_redirects():
     """s5 is elected and wiped. Then s2 names s5 as the coordinator, and the new s5 names s2."""
     script = """
@@ -34,4 +38,34 @@ def test_join_does_not_bounce_forever_between_two_stale_redirects():
         propose s1 last0
         run 1
     """
-    assert replay([*map(str.strip, script.strip().splitlines()), RECOVER]).failure is None
+    assert failure_of(script) is None
+
+
+def test_repair_may_replace_several_batches_with_those_of_an_older_epoch():
+    script = """
+        stage 3 strict
+        elect s2
+        sync s2
+        deliver s2 s1 prepare 1
+        sync s1
+        deliver s1 s2 promise 1
+        propose s2 c7
+        elect s1
+        sync s1
+        deliver s1 s3 prepare 1
+        sync s3
+        deliver s3 s1 promise 1
+        fill s1 3
+        drop
+        sync s1
+        sync s1
+        crash s1
+        damage s1 4
+        release
+        restart s1
+        propose s1 last0
+        run 1
+        propose s1 last1
+        run 1
+    """
+    assert failure_of(script) is None
