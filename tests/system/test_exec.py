@@ -76,7 +76,7 @@ def test_user_flag_logs_in_for_commands_that_need_a_user(exec_):
         ("kill s9", 1, "s1, s2, s3"),
         ("kill s1 --at noon", 2, "after-persist"),
         ("partition s1", 2, "s2,s3"),
-        ("drop clients proxy 5%", 1, "clients"),
+        ("drop clients proxy 5%", 1, "client messages"),
         ("drift broker 5", 1, "server"),
         ("history nowhere", 1, "nowhere"),
     ],

@@ -114,7 +114,7 @@ def test_why_command_for_the_coordinator_lists_events_from_the_kill_to_the_first
         (
             "en",
             [
-                "kills",
+                "s3 is killed",
                 "suspects",
                 "starts a pre-vote",
                 "wins the pre-vote",
@@ -208,7 +208,7 @@ def test_paused_role_is_described_as_paused():
 def test_why_command_for_an_entry_explains_its_position_in_the_log(story):
     sentence, steps = why_order(story.about, story.index)
     told = "\n".join(words for _event, words in steps)
-    assert f"Entry {story.index}" in sentence
+    assert f"Log entry {story.index}" in sentence
     assert "publish" in sentence
     found = [
         told.find(words)

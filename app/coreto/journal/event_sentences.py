@@ -26,7 +26,7 @@ UNFIT_REASONS = {
 }
 """For `FitnessChanged.handicap`."""
 ROLE_REASONS = {
-    "handover": N_("the coordinator is handing over its role"),
+    "handover": N_("the coordinator hands over"),
     "unopposed": N_("it won the pre-vote"),
     "promised": N_("it has the promises of a majority, and adopts the most complete log"),
     "established": N_("the noop is committed by a majority"),

@@ -355,7 +355,7 @@ class Stage(Cluster):
                 self.pre_vote_counts[name] += 1
                 self.detail(N_("{who} starts a pre-vote: {why}"), who=name, why=Line(PRE_VOTE_REASONS[event.reason]))
             case MembersChanged():
-                self.say(N_("{who} proposes a new set of voters: {voters}"), who=name, voters=" ".join(event.voters))
+                self.say(N_("{who} proposes the voters {voters}"), who=name, voters=" ".join(event.voters))
             case LogDamaged():
                 message = N_("{who} has lost entries {first} to {last}, and asks the others for them")
                 self.say(message, who=name, first=event.first, last=event.last)

@@ -114,7 +114,7 @@ SENTENCES: dict[Variant, str] = {
     (ev.ServerLost, ""): N_("the broker no longer sends requests to {who}: {why}"),
     (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
     (ev.BrokerOpened, ""): N_("the broker starts forwarding writes at log entry {start}"),
-    (ev.MembersChanged, ""): N_("{who} proposes a new set of voters: {voters}"),
+    (ev.MembersChanged, ""): N_("{who} proposes the voters {voters}"),
     (ev.PublicationsReceived, ""): N_("{who} receives message {span} on topic {topic}"),
     (ev.PublicationsReceived, "more"): N_("{who} receives messages {span} on topic {topic}"),
     (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),

@@ -105,7 +105,12 @@ def test_project_that_is_no_folder_is_refused(ran, capture, tmp_path):
 @pytest.mark.parametrize("words", [["tap"], ["diagram"], ["plot"], ["export", "page"], ["open", "--no-browser"]])
 @pytest.mark.parametrize(
     ("content", "cause"),
-    [(b"", "empty"), (b"hello", "not a capture"), (b"\x1f\x8bxx", "not a capture"), (None, "read")],
+    [
+        (b"", "empty"),
+        (b"hello", "not a pcap or pcapng capture"),
+        (b"\x1f\x8bxx", "not a pcap or pcapng capture"),
+        (None, "read"),
+    ],
 )
 def test_file_that_is_no_capture_gets_one_sentence(ran, tmp_path, words, content, cause):
     if content is not None:

@@ -273,9 +273,8 @@ def test_second_ctrl_d_leaves_without_waiting_for_the_servers(ana, chat):
     ana.types(CTRL_D)
     ana.leaves()
     assert "This message may not have been sent: bye" in ana.screen.text()
-    assert (
-        "The cluster is stopping for everyone, including those who wrote in the last ten minutes: bia."
-        in ana.screen.text()
+    assert "The cluster is stopping for everyone, including those who wrote in the last ten minutes: bia." in " ".join(
+        ana.screen.text().split()
     )
 
 

@@ -50,7 +50,11 @@ def test_decisions_close_the_range_and_are_marked_in_table_csv_json_and_page(out
     assert "✓ P23*" in capsys.readouterr().out
     assert "✓*" in (out / "index.html").read_text("utf-8")
     page = (out / small_class()[1].page).read_text("utf-8")
-    assert ("Teacher&#x27;s decision: points awarded." in page, "&lt;img" in page, "<img" in page) == (True, True, False)
+    assert ("Teacher&#x27;s decision: points awarded." in page, "&lt;img" in page, "<img" in page) == (
+        True,
+        True,
+        False,
+    )
     rows_of(out, "--json")
     ana = json.loads(capsys.readouterr().out)["groups"][0]
     assert ana["decisions"] == [{"rule": "P23", "result": "ok", "checked": "wrong", "remark": "a race"}]

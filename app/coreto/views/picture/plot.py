@@ -76,7 +76,7 @@ def place_plot(series: Series, title: str) -> Sheet:
         shapes += _panel(panel, series.seconds, top + number * (TITLE_HEIGHT + PANEL_HEIGHT + PANEL_GAP))
     shapes += _time_axis(series.seconds, bottom)
     if any(panel.marks for panel in series.panels):
-        explanation = _("short strokes: rounds of the Berkeley algorithm; crosses: clocks left out")
+        explanation = _("ticks: Berkeley rounds; crosses: outliers")
         shapes.append(Text(LEFT, bottom + 34, explanation, "faint", size=SMALL))
     return Sheet(WIDTH, bottom + FOOTER_HEIGHT, title, tuple(shapes))
 
