@@ -170,7 +170,7 @@ def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopp
     seen = observed(["s1"], no_quorum=True)
     state = assess(seen, Processes(seen.began_at + 1, dict.fromkeys(stopped, "killed")))
     headline = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))["headline"]
-    assert ("the others may be storing" in headline["en"]) == may_work
+    assert ("the others may still be storing" in headline["en"]) == may_work
     assert ("O chat parou aqui" in headline["pt"]) == may_work
 
 

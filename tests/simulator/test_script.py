@@ -37,7 +37,7 @@ def shown(text: str) -> list[str]:
         ("stage 3\ndeliver s1 s9", "line 2: there is no `s9` here"),
         ("stage 3\ndeliver s1 s2 letter", "line 2: unknown message type `letter`"),
         ("stage 3\ndeliver s1 s2 append 1 2", "line 2: too many arguments"),
-        ("stage 3\npartition s1 s2", "line 2: at least two groups"),
+        ("stage 3\npartition s1 s2", "line 2: name at least two groups"),
         ("stage 3\npartition s1 |", "line 2: a group is empty: write at least one name in it"),
         ("stage 3\nlogin ana", "line 2: there is no broker"),
         ("stage 3\nread ana geral", "line 2: there is no broker"),

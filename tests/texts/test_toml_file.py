@@ -47,7 +47,7 @@ def errors(text):
         ("servers: 3", "x:1: write it this way: servers = 3"),
         ("--servers 3", "x:1: write it this way: servers = 3"),
         ("// my file", "x:1: a comment begins with #."),
-        ("Minha aula de hoje\na = 1", "x:1: use the form key = value, or begin the line with # if it is a comment."),
+        ("Minha aula de hoje\na = 1", "x:1: write a key, = and a value, or begin the line with # if it is a comment."),
         ("a = 1\na = 2", "x:2: a: this key or table appears twice: keep one."),
         ('a = "b\nc = 1', "x:1: a: the quotes are not closed."),
         ("a = 'b\nc = 1", "x:1: a: the quotes are not closed."),

@@ -225,7 +225,7 @@ def _suggestion(line: str, message: str) -> str:
     # The forms of other formats and of flags: `servers: 3`, `servers 3` and `--servers 3`.
     if pair := re.fullmatch(r"\s*-*([A-Za-z][\w-]*)(?::\s+|:(?=\d)|\s+(?=\S+\s*$))(\S.*?)\s*", line):
         return _("write it this way: {line}", line=excerpt(f"{pair[1]} = {_as_value(pair[2])}", _SHOWN_LINE_MAX))
-    return _("use the form key = value, or begin the line with # if it is a comment") if line.strip() else ""
+    return _("write a key, = and a value, or begin the line with # if it is a comment") if line.strip() else ""
 
 
 def _better_entry(key: str, value: str) -> str:

@@ -132,7 +132,7 @@ class Model:
             return False
         stored = [row["message"] for row in page["messages"] if row["message"].startswith("text-")]
         # A write that was not acknowledged may be there too.
-        # Exempt by protocol.md: "it may have been stored or not"
+        # Exempt by protocol.md: "it may or may not have been stored"
         kept = [text for text in stored if text in self.acknowledged]
         promise = "every acknowledged message is there once"
         require(kept == self.acknowledged and len(set(stored)) == len(stored), promise, (self.acknowledged, stored))

@@ -77,7 +77,7 @@ class Teacher(Model):
         wanted = self.voters | {name} if verb == "promote" else self.voters - {name}
         if "error" in answer:
             # A step may be refused; at the end, `insist` requires the change. Only a refusal promises no effect.
-            # Exempt by protocol.md: "it may have been stored or not"
+            # Exempt by protocol.md: "it may or may not have been stored"
             is_refusal = answer.get("code") in ("refused", "no_coordinator", "no_quorum", "bad_request")
             if not is_refusal and eventually(lambda: self._has_voters(wanted), SETTLE_SECONDS):
                 self.voters = wanted

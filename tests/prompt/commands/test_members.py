@@ -152,8 +152,8 @@ def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped
     health = health_of(view_of(state))
     assert health.problems[0].startswith("no quorum: 1 of 3")
     assert ("s2, s3 may still be storing" in health.problems[-1]) == may_work
-    assert any("may be storing" in problem for problem in health.problems) == may_work
-    assert ("the others may be storing" in health.verdict) == may_work  # the table names them
+    assert any("may still be storing" in problem for problem in health.problems) == may_work
+    assert ("the others may still be storing" in health.verdict) == may_work  # the table names them
 
 
 def test_status_speaks_of_an_only_voter_in_the_singular(request):

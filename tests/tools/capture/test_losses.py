@@ -127,7 +127,7 @@ def test_proxy_that_keeps_the_subscriptions():
         wire.connect(address, "PUB", PROXY, "XSUB", 5557)
     subscriber(wire, b"", publisher=PROXY)
     (found,) = findings(idle(wire, 6))
-    assert (found.code, "alfa, beta's PUB socket drops" in found.text) == ("not_forwarded", True)
+    assert (found.code, "the PUB socket on alfa, beta drops" in found.text) == ("not_forwarded", True)
 
 
 @pytest.mark.parametrize(("closes", "pause", "count"), [(True, 0.5, 1), (False, 0.5, 1), (False, 0, 0)])
@@ -239,7 +239,7 @@ def test_gap_in_the_numbers_of_one_topic_may_be_the_share_of_another():
     numbers = [*range(500), *range(1000, 1500)]
     subscriber(wire, b"news").write(b"".join(message(b"news", b"item %d" % number) for number in numbers))
     assert brief(wire) == []
-    assert any("skipped 500 numbers" in line for line in tapped(wire).summary().unexamined)
+    assert any("skip 500 sequence numbers" in line for line in tapped(wire).summary().unexamined)
 
 
 def test_slow_subscriber_without_numbers_is_a_possible_loss():

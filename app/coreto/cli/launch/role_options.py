@@ -285,8 +285,8 @@ def invitation_lines(host: str, base_port: int) -> list[str]:
     """
     return [
         _(
-            "Anybody on the same network can read every channel, and use any name that is not protected and read its "
-            "direct messages. To prevent this, listen on 127.0.0.1."
+            "Anybody on the same network can read every channel, use any name that is not protected, and read that "
+            "name's direct messages. To prevent this, use --listen 127.0.0.1."
         ),
         _("To chat from another machine:"),
         "    " + ports.joining_command("chat", host, base_port),

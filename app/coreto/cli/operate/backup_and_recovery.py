@@ -240,10 +240,7 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
     with OfflineFolder(data) as offline:
         if offline.is_single:
             raise CommandError(
-                _(
-                    "Only the log of a cluster started with `coreto up` can be moved: this folder belongs to a "
-                    "standalone server."
-                )
+                _("Only the log of `coreto up` can be moved: this folder belongs to a standalone server.")
             )
         to_disk = options.to == ("disk",)
         is_on_disk = not offline.cluster.stream.exists()

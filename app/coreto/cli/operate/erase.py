@@ -154,7 +154,7 @@ def _warning(offline: OfflineFolder, best_server: FileSummary, count: int, delet
         sentences.append(
             _(
                 "{name}'s log ends at entry {last}: messages that only the other servers have stored are LOST. Run "
-                "`coreto erase` on the most recent coordinator.",
+                "this command on the most recent coordinator.",
                 name=best_server.bootstrap_record.name,
                 last=best_server.last.index,
             )

@@ -66,7 +66,7 @@ def _refuse_lab(contents: FolderContents) -> None:
         _(
             "Nothing was erased: voters on other machines ({names}) may have messages that this machine lacks. To "
             "keep those messages, start the lab and make this machine's servers the only voters: {commands}. Then "
-            "quit, and run `coreto erase` again.",
+            "quit, and repeat this command.",
             names=", ".join(remote_voters),
             commands=", ".join(commands),
         )

@@ -210,7 +210,7 @@ def _silent_majority_text(view: ClusterView, *, names_servers: bool) -> str:
             name=names,
             names=names,
         )
-    return _("If only the network has failed, the others may be storing messages")
+    return _("If only the network has failed, the others may still be storing messages")
 
 
 def health_data(health: Health) -> dict[str, Any]:
