@@ -182,7 +182,7 @@ def is_excerpt(shown, whole):
     return re.fullmatch(".*".join(map(re.escape, shown.split("…"))), whole) is not None
 
 
-def true_actions(step):
+def true_actions(step, disk):
     for action in step.actions:
         match action:
             case Send():
@@ -196,13 +196,18 @@ def true_actions(step):
             case CancelTimer():
                 yield f"cancels timer {action.name}" + ", which was not running" * (not action.was_running)
             case Store():
-                yield "stores " + ", ".join(f"{name} = {text_of(action.packed_values[name])}" for name in action.names)
+                parts = []
+                for name in action.names:
+                    text = text_of(action.packed_values[name])
+                    parts += statements_for(name, disk.get(name), text) or [f"{name} = {text}"]
+                    disk[name] = text
+                yield "stores " + ", ".join(parts)
             case Report():
                 values = ", ".join(f"{name}={describe(value)}" for name, value in action.result.items())
                 yield f"line {action.line}: report({values})"
 
 
-def check_actions(sentences, step):
+def check_actions(sentences, step, disk):
     """Every action is listed in its order, or counted."""
     stated, unlisted = [], 0
     for sentence in sentences:
@@ -213,7 +218,7 @@ def check_actions(sentences, step):
             unlisted = int(sentence.split()[-1])
         else:
             stated.append(sentence)
-    expected = list(true_actions(step))
+    expected = list(true_actions(step, disk))
     assert len(stated) + unlisted == len(expected)
     assert not unlisted or len(stated) >= ACTIONS_MAX
     remaining = iter(expected)
@@ -327,7 +332,7 @@ def test_each_row_in_the_terminal_agrees_with_the_run(case):
             assert is_excerpt(details.pop(0), ", ".join(parts))
         if step in truth.round or (is_marked and failure.is_late):
             check_path(details.pop(), step, truth)
-        check_actions(details, step)
+        check_actions(details, step, stored_values(step.node, truth.before(step)))
         is_last = all(later.node != step.node for later in truth.after(step))
         if step in failure.evidence or (failure.is_late and step.node and is_left_without_timers(step, truth)):
             assert is_marked
@@ -560,7 +565,9 @@ def check_details(details, step, truth):
     check_sentence(details["story"][0], step, truth)
     is_shown = step.cause in truth.shown
     assert details["cause"] == (f"caused by step {truth.shown.index(step.cause) + 1}" if is_shown else None)
-    check_actions([line.removeprefix("→ ") for line in details["story"][1:]], step)
+    check_actions(
+        [line.removeprefix("→ ") for line in details["story"][1:]], step, stored_values(step.node, truth.before(step))
+    )
     for node, card in zip(truth.nodes, details["cards"], strict=True):
         assert card["isDown"] == truth.is_down(node, step)
         lines = []
