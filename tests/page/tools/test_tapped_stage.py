@@ -86,7 +86,7 @@ def test_page_names_what_the_traffic_does_not_show(browser, tmp_path):
         expect(page.locator(".tap-examined p:not(.soft)")).to_have_text(
             [
                 "Examined: replies 1.",
-                re.compile("^None of these was recognised: subscriptions, publications, Lamport timestamps, "),
+                re.compile("^Not recognised in the traffic: subscriptions, publications, Lamport timestamps, "),
                 "No messages to or from: db.",
                 re.compile("^The capture is shorter than 10 s"),
             ]
