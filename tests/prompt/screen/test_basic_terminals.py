@@ -23,7 +23,17 @@ def terminal():
 def test_line_mode_keeps_a_pasted_direct_message_together(terminal):
     window, stdin, _stdout = terminal
     os.write(window, b"/message bia a\n\n#include\n  b\n")
-    assert _with_pasted_lines(stdin.readline(), stdin) == "/message bia a\n\n#include\n  b\n"
+    assert _with_pasted_lines(stdin.readline(), stdin) == ["/message bia a\n\n#include\n  b\n"]
+
+
+@pytest.mark.parametrize(
+    "inputs",
+    [["/publish geral a\n", "/quit\n"], ["/message bia\n/quit\n"], ["/message bia a\nsecret\n/quit\n"]],
+)
+def test_line_mode_separates_a_burst_only_if_every_line_is_a_complete_command(terminal, inputs):
+    window, stdin, _stdout = terminal
+    os.write(window, "".join(inputs).encode())
+    assert _with_pasted_lines(stdin.readline(), stdin) == inputs
 
 
 def test_last_pasted_line_is_noticed_before_its_enter(terminal):

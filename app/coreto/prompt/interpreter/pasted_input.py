@@ -9,7 +9,8 @@ import re
 from typing import Literal
 
 from coreto.prompt.commands import PLAIN_TEXT
-from coreto.prompt.interpreter.parse import command_of, is_command
+from coreto.prompt.interpreter.parse import command_of, is_command, parse
+from coreto.texts import ExplainedError
 from coreto.texts.user_text import bare
 
 InputKind = Literal["single", "list", "ambiguous"]
@@ -61,6 +62,13 @@ def may_continue(line: str) -> bool:
     """Whether a line is a command whose text may continue on the next line. An unknown command might be one."""
     command = command_of(line)
     return is_command(line) and (command is None or command.takes_text)
+
+
+def is_complete_command(line: str) -> bool:
+    try:
+        return parse(line).command is not PLAIN_TEXT
+    except ExplainedError:
+        return False
 
 
 def as_single_input(text: str, conversation: str) -> str:

@@ -31,7 +31,7 @@ from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
-from coreto.prompt.interpreter.pasted_input import may_continue
+from coreto.prompt.interpreter.pasted_input import is_complete_command, may_continue
 from coreto.prompt.screen.waiting_input import has_waiting_input
 from coreto.prompt.session import ChatSession, Mode
 from coreto.texts import _
@@ -149,7 +149,7 @@ class LineMode:
             # A banner is a question about a name, or a name's code, that stays until the next line.
             if self._session.name_dialogue.banner and not bare(line):  # Enter alone answers a banner
                 self.submit("")  # `lines_to_execute` skips blank lines
-            yield _with_pasted_lines(line, source) if self._is_spoken else line
+            yield from _with_pasted_lines(line, source) if self._is_spoken else [line]
             self._awaits_line = True
         self._awaits_line = False
 
@@ -264,13 +264,18 @@ class LineMode:
             write_lines(self._stderr, map(visible, self._session.notices.take_news()))
 
 
-def _with_pasted_lines(first_line: str, terminal: TextIO) -> str:
-    """Join a command such as /message with the lines that were pasted along with it."""
+def _with_pasted_lines(first_line: str, terminal: TextIO) -> list[str]:
+    """Join a command such as /message with the lines that were pasted along with it.
+
+    Lines that are all complete commands stay separate: they may come from a script that drives a pseudo-terminal, which
+    could not answer a question.
+    """
     lines = [first_line]
     while may_continue(first_line) and has_waiting_input(terminal) and (line := terminal.readline()):
         if len(lines) <= PASTED_LINES_MAX:
             lines.append(line)
-    return "".join(lines)
+    is_script = all(is_complete_command(line) for line in lines if bare(line))
+    return lines if is_script else ["".join(lines)]
 
 
 def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
