@@ -117,7 +117,8 @@ def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decision
 
 @pytest.mark.nightly("judges the record several times; CI has a correction of the teacher that fits")
 @pytest.mark.parametrize(
-    ("group", "row", "words"), [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no group")]
+    ("group", "row", "words"),
+    [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no system check for a group")],
 )
 def test_correction_of_the_teacher_that_fits_nothing_names_its_line_until_it_is_taken_back(tmp_path, group, row, words):
     book = Gradebook(read_class(misread_class(tmp_path)), Outputs(folder=tmp_path, weights=read_weights(None)))
