@@ -8,12 +8,13 @@ from coreto.simulator.run import run
 from tests.support.repetitions import repetitions
 from tests.support.variants import nightly_unless_repeated
 
-SEEDS = {3: sorted({*range(repetitions(8)), 22, 197}), 5: range(1000, 1000 + max(8, repetitions(2)))}
+SEEDS = {3: sorted({*range(repetitions(8)), 22, 43, 197}), 5: range(1000, 1000 + max(8, repetitions(2)))}
 """Seeds by number of servers. With fewer than eight, a kind of fault may be missing. In seed 22 most requests bypass
-the broker, as few do in the first eight. In seed 197 the computers go to sleep during a clock round."""
+the broker, as few do in the first eight. In seed 197 the computers go to sleep during a clock round. In seed 43
+a coordinator enters the slow-link check with lengthened timeouts."""
 OPERATIONS_MIN = 200
 """The median run must have at least this many client operations."""
-SLOW_SEEDS = {3: (0, 2, 5, 6, 22, 197), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
+SLOW_SEEDS = {3: (0, 2, 5, 6, 22, 43, 197), 5: (1000, 1001, 1003, 1004, 1005, 1006, 1007)}
 FURTHER = nightly_unless_repeated("a long run; CI has short ones with three and with five servers")
 RUNS = [
     pytest.param(servers, seed, marks=FURTHER if seed in SLOW_SEEDS[servers] else ())

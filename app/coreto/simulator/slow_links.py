@@ -64,6 +64,10 @@ class SlowLinkCheck:
             voter.crash()
         # Wait until a surviving coordinator has noticed that it lacks a majority, and has stepped down.
         self._scheduler.run_until(self._scheduler.now + 2 * self._cluster.profile.settings.quorum_timeout)
+        # That takes longer if it has lengthened its timeouts (E7). If it stayed, there would be no noop to commit.
+        self._wait_until(
+            lambda: self._coordinator() is None, ELECTION_SECONDS, "a coordinator stays without a majority"
+        )
 
         last_committed = max(self._cluster.checkers.committed)
         missing_bytes = max(map(_log_bytes, voters[:majority_size])) - _log_bytes(lagging_voter)
