@@ -75,7 +75,7 @@ def test_client_warns_once_when_another_cluster_answers_at_its_address(caplog):
         with running(first):
             client.login("bia")
             assert client.users() == ["bia"]
-    assert [record.message[:37] for record in caplog.records] == ["A different cluster is now running at"]
+    assert [record.message[:19] for record in caplog.records] == ["A different cluster"]
 
 
 def test_guessed_reference_does_not_lead_into_another_cluster():

@@ -125,7 +125,7 @@ def test_request_is_not_sent_after_its_timeout(context):
             first = executor.submit(client.users)
             Broker(socket).answer(Broker(socket).next()[0], users=[])
             assert first.result(SECONDS) == []
-        with pytest.raises(TimedOutError, match="may have been carried out"):
+        with pytest.raises(TimedOutError, match="may still take effect or already have"):
             client.publish("ana", "geral", "late")
         with bound_socket(context, zmq.ROUTER, [], "--frontend") as socket, ThreadPoolExecutor(1) as executor:
             bind(socket, address, "--frontend")

@@ -178,7 +178,7 @@ def test_mistake_in_the_exercise_names_its_line(edits, place, words):
 def test_check_that_hangs_is_a_mistake_of_the_exercise(loop):
     file = ExerciseFile(Path("task.py"), edited(TASK, in_check_report(loop)))
     pool = WorkerPool(Path("mine.py"), RIGHT, limits=Limits(handler_seconds=0.3), exercise_file=file)
-    with pool, pytest.raises(FailureError, match=rf"task.py:{line_with(loop, file.source)}: .* loop end"):
+    with pool, pytest.raises(FailureError, match=rf"task.py:{line_with(loop, file.source)}: .* infinite loop"):
         pool.test_level(1, range(1))
 
 
@@ -202,7 +202,7 @@ def test_class_that_fails_alike_casts_doubt_on_the_exercise(coreto):
     Path("typo.py").write_text(edited(TASK, {'"commit": bool': '"comit": bool'}))
     for name in ("ana.py", "bia.py"):
         Path(name).write_text(RIGHT)
-    assert "Check typo.py" in coreto("simulate", "ana.py", "bia.py", "--exercise", "typo.py").stdout
+    assert "Test the exercise typo.py" in coreto("simulate", "ana.py", "bia.py", "--exercise", "typo.py").stdout
 
 
 def test_quotes_in_the_task_stay_text_in_the_starter():
