@@ -22,6 +22,7 @@ from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.server import Server
 from coreto.simulator.server_inputs import DirectRequest
 from coreto.wire.envelope import write_request
+from coreto.wire.log import is_majority
 
 BACKLOG_SECONDS = 5.0
 """The log grows by as many bytes as a slow link carries in this time."""
@@ -65,9 +66,7 @@ class SlowLinkCheck:
         # Wait until a surviving coordinator has noticed that it lacks a majority, and has stepped down.
         self._scheduler.run_until(self._scheduler.now + 2 * self._cluster.profile.settings.quorum_timeout)
         # That takes longer if it has lengthened its timeouts (E7). If it stayed, there would be no noop to commit.
-        self._wait_until(
-            lambda: self._coordinator() is None, ELECTION_SECONDS, "a coordinator stays without a majority"
-        )
+        self._wait_until(self._has_no_minority_coordinator, ELECTION_SECONDS, "a coordinator stays without a majority")
 
         last_committed = max(self._cluster.checkers.committed)
         missing_bytes = max(map(_log_bytes, voters[:majority_size])) - _log_bytes(lagging_voter)
@@ -101,6 +100,14 @@ class SlowLinkCheck:
     def _coordinator(self) -> Server | None:
         servers = self._cluster.servers.values()
         return next((server for server in servers if server.node and server.node.replica.is_established), None)
+
+    def _has_no_minority_coordinator(self) -> bool:
+        """A coordinator may still have a majority, if it promoted a learner while the log grew."""
+        coordinator = self._coordinator()
+        if coordinator is None or coordinator.node is None:
+            return True
+        running = {server.disk.replica for server in self._cluster.servers.values() if server.node}
+        return is_majority(running, coordinator.node.replica.log.config)
 
     def _coordinator_commit_index(self) -> int:
         coordinator = self._coordinator()
