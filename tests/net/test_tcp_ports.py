@@ -42,6 +42,23 @@ def test_port_is_in_use_on_a_system_that_refuses_only_the_same_address(monkeypat
             sockets.bind_with_retries(AlwaysBinds(), f"tcp://{ours}:{port}")
 
 
+def test_listener_that_accepts_no_connections_keeps_its_port(monkeypatch):
+    """For example, a student's server that is paused at a breakpoint."""
+    port = free_port()
+    monkeypatch.setattr(tcp_ports, "_bind_error", lambda host, _port: errno.EADDRINUSE if host == "0.0.0.0" else None)
+    with socket.create_server(("0.0.0.0", port), backlog=1), pytest.raises(zmq.ZMQError):
+        sockets.bind_with_retries(AlwaysBinds(), f"tcp://127.0.0.1:{port}")
+
+
+def test_bind_succeeds_once_the_overlapping_listener_has_closed(monkeypatch):
+    port, busy_hosts = free_port(), {"0.0.0.0": errno.EADDRINUSE}
+    monkeypatch.setattr(tcp_ports, "_bind_error", lambda host, _port: busy_hosts.get(host))
+    monkeypatch.setattr(sockets.cancellation, "sleep", lambda _seconds: busy_hosts.clear())
+    with socket.create_server(("0.0.0.0", port)):
+        sockets.bind_with_retries(AlwaysBinds(), f"tcp://127.0.0.1:{port}")
+    assert not busy_hosts
+
+
 def test_listener_on_another_single_address_leaves_the_port_free():
     port = free_port()
     try:

@@ -347,10 +347,14 @@ def bind_with_retries(socket: Socket, address: str) -> None:
     # Compare only ports: when a cluster is opened to other computers, it binds the same ports on other interfaces.
     was_own_port = _is_restarted or _port_of(address) in map(_port_of, _bound_before.copy())  # other roles add to it
     deadline = time.monotonic() + (REBIND_SECONDS if was_own_port else BIND_SECONDS)
+    is_shared = False
     while True:
         is_last_attempt = time.monotonic() > deadline
+        is_shared = _would_share_port(address, was_found=is_shared)
         try:
-            _bind_exclusively(socket, address)
+            if is_shared:
+                raise zmq.ZMQError(zmq.EADDRINUSE)
+            socket.bind(address)
         except zmq.ZMQError as error:
             if error.errno not in _BUSY_ERRORS or is_last_attempt:
                 raise
@@ -360,12 +364,11 @@ def bind_with_retries(socket: Socket, address: str) -> None:
             return
 
 
-def _bind_exclusively(socket: Socket, address: str) -> None:
-    """Bind, but also fail where the system would let us share the port with another listener."""
+def _would_share_port(address: str, *, was_found: bool) -> bool:
     port = _port_of(address)
-    if address.startswith("tcp:") and port.isdecimal() and has_overlapping_listener(host_of(address), int(port)):
-        raise zmq.ZMQError(zmq.EADDRINUSE)
-    socket.bind(address)
+    if not address.startswith("tcp:") or not port.isdecimal():
+        return False
+    return has_overlapping_listener(host_of(address), int(port), was_found=was_found)
 
 
 def _port_of(address: str) -> str:

@@ -28,8 +28,12 @@ def is_free(host: str, port: int) -> bool:
     return _bind_error(host, port) is None and not has_overlapping_listener(host, port)
 
 
-def has_overlapping_listener(host: str, port: int) -> bool:
-    """Whether the system would let us bind this address, although a program already accepts connections to it."""
+def has_overlapping_listener(host: str, port: int, *, was_found: bool = False) -> bool:
+    """Whether the system would let us bind this address, although a program already accepts connections to it.
+
+    When polling, pass the previous answer as `was_found`, to avoid connecting again. Repeated connections would fill
+    the backlog of a paused program, which would then seem to have closed.
+    """
     # We want all interfaces. Does a program listen on loopback, while the system would still allow our bind?
     if host in EVERY_INTERFACE:
         return _bind_error(LOOPBACK, port) in BUSY_ERRORS and _bind_error("0.0.0.0", port) is None
@@ -38,7 +42,7 @@ def has_overlapping_listener(host: str, port: int) -> bool:
         return False
     # A busy wildcard is no proof: Linux also refuses it if a program listens on one address other than ours. So try
     # whether a connection to our address is accepted.
-    return _bind_error(host, port) is None and _accepts(host, port)
+    return _bind_error(host, port) is None and (was_found or _accepts(host, port))
 
 
 def listening_socket(host: str, port: int, backlog: int | None = None) -> socket.socket:
