@@ -103,6 +103,27 @@ def test_class_of_two_files_keeps_both_rows_and_shares_nothing(anas, name, body)
     assert not any(helper_paths(entry.file, only_importable=True) for entry in entries if entry.file)
 
 
+@pytest.mark.parametrize("anas", ["ana", "lamport", "ana.lamport"])
+@pytest.mark.parametrize("neighbour", ["evening/davi.py", "notes.txt"])
+def test_nobody_imports_a_classmate_in_a_section_of_the_class(anas, neighbour):
+    section = {anas.replace(".", "/"): RIGHT, "bia": subclass(anas, 'exercise = "lamport"'), "caio": OLDER}
+    entries = entries_of({f"morning/{name}.py": source for name, source in section.items()} | {neighbour: RIGHT})
+    files = [entry.file for entry in entries if entry.hand_in == "morning"]
+    assert {file.name for file in files} == {Path(f"top/morning/{name}.py") for name in section}
+    assert not any(helper_paths(file, only_importable=True) for file in files)
+
+
+@pytest.mark.parametrize(
+    ("spare", "source"),
+    [("lamport.py", STARTER), ("mine_old.py", OLDER), ("base.bak.py", OLDER), ("other.py", subclass("base"))],
+    ids=["starter", "backup", "backup of the base", "second attempt"],
+)
+def test_spare_file_does_not_cut_a_student_off_from_their_base_class(spare, source):
+    files = {"ana/base.py": RIGHT, "ana/mine.py": subclass("base"), f"ana/{spare}": source, "bia.py": RIGHT}
+    (mine,) = (entry.file for entry in entries_of(files) if entry.name.endswith("mine.py"))
+    assert helper_paths(mine, only_importable=True) == {Path("top/ana/base.py")}
+
+
 @pytest.mark.parametrize("name", ["venv/lamport.py", "bia/target/lamport.py", "bia/.lamport"])
 def test_folder_with_skipped_files_is_not_called_empty(name):
     assert entries_of({"ana/lamport.py": RIGHT, name: RIGHT})[1].remark.startswith("No file here was read.")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from itertools import permutations
 from pathlib import Path
 from typing import NamedTuple
 
@@ -90,6 +91,27 @@ class ProjectRules(NamedTuple):
             return False
         return len(nodes) == 1 or (bool(named) and all(_belongs_to(file, named) for file in nodes))
 
+    def borrowed_solutions(self, solutions: list[ClassFile]) -> set[Path]:
+        """Return the imported files that are a classmate's solution, and not a base class.
+
+        A folder that looks like one submission may be a whole section of the class. What gives it away is a third,
+        unrelated solution to the same exercise.
+        """
+        borrowed = set()
+        originals = [file for file in solutions if not _BACKUP_SUFFIX.search(_stem(file))]
+        for importer, third in permutations(originals, 2):
+            if not helper_paths(importer):
+                continue
+            exercise = declared_exercise(third.source)
+            if self._is_due(exercise) and declared_exercise(importer.source) in (None, exercise):
+                unshared = helper_paths(importer) - helper_paths(third) - {third.name}
+                helpers = [helper for helper in importer.helpers.values() if helper.path in unshared]
+                borrowed |= {helper.path for helper in helpers if declared_exercise(helper.source) == exercise}
+        return borrowed
+
+    def _is_due(self, exercise: str | None) -> bool:
+        return exercise in ([self.due.name] if self.due else EXERCISES)
+
     def unused(self, files: list[ClassFile]) -> list[ClassFile]:
         """Return the files that are not a solution to any exercise, a helper, a test or a copy of the library."""
         nodes = self.nodes(files)
@@ -134,10 +156,11 @@ class ProjectRules(NamedTuple):
 
     def is_helper_of(self, file: ClassFile, importer: ClassFile) -> bool:
         """An imported file still gets a row if it is a solution in its own right, such as part 1 when that is due."""
-        if file.name not in helper_paths(importer):
+        # An unreadable helper is still a helper, but a classmate's file never is.
+        if file.name not in helper_paths(importer, only_importable=not file.problem):
             return False
         exercise = declared_exercise(file.source)
-        if exercise not in ([self.due.name] if self.due else EXERCISES):
+        if not self._is_due(exercise):
             return True
         is_circular = importer.name in helper_paths(file)
         is_base = declared_exercise(importer.source) in (None, exercise)

@@ -1,6 +1,6 @@
 """For `coreto simulate FOLDER`: decides who submitted which files, and which of them get a row in the teacher's table.
 
-A submission (*hand-in*) is one entry of the class's folder: a student's folder, archive or file. Each gets at least one
+A *submission* is one entry of the class's folder: a student's folder, archive or file. Each gets at least one
 row. `ours` are the files whose code, apart from comments and layout, is Coreto's own: the *starter* of an exercise, or
 its worked solution. They appear if a student has copied one, or has submitted the manual that `coreto guide --save`
 wrote.
@@ -71,11 +71,26 @@ def roster(
             nodes = rules.nodes(own_files)
         nodes = [file for file in nodes if not _is_from_manual(file.name, ours) and not is_test(file)]
         for hand_in, its_files in _hand_ins(root, files, _students_folder(nodes, rules), is_one_student).items():
-            solutions = rules.solutions(in_order(its_files), project_reader or reader_of(its_files, class_names))
+            if project_reader:
+                solutions = rules.solutions(in_order(its_files), project_reader)
+            else:
+                solutions = _isolated_solutions(in_order(its_files), class_names, ours, rules)
             is_loose = all(file.name.parent == hand_in.parent for file in its_files)
             if solutions or not is_loose or not all(is_test(file) or rules.is_library_copy(file) for file in its_files):
                 entries += _entries(hand_in, in_order(its_files), solutions, ours)
     return sorted(_without_loose_helpers(entries, rules), key=lambda entry: natural_sort_key(entry.name))
+
+
+def _isolated_solutions(
+    files: list[ClassFile], class_names: set[Path], ours: dict[Path, OurFile], rules: ProjectRules
+) -> list[ClassFile]:
+    """Return the solutions in one submission of a class, with no access to classmates' files."""
+    solutions = rules.solutions(files, reader_of(files, class_names))
+    borrowed = rules.borrowed_solutions([file for file in solutions if file.name not in ours])
+    if not borrowed:
+        return solutions
+    importable = [file for file in files if file.name not in borrowed]
+    return rules.solutions(files, reader_of(importable, class_names))
 
 
 def _project_reader(
@@ -91,7 +106,7 @@ def _project_reader(
 
 
 def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterator[Entry]:
-    """Each file in the top folder has become a hand-in, even one that a solution there imports."""
+    """Each file in the top folder has become a submission, even one that a solution there imports."""
     judged = [entry.file for entry in entries if entry.file]
     imported = {path for file in judged for path in helper_paths(file)}
     imported |= {package for path in imported for package in path.parents}
@@ -110,11 +125,11 @@ def _without_loose_helpers(entries: list[Entry], rules: ProjectRules) -> Iterato
 def _hand_ins(
     root: Path, files: list[ClassFile], students_folder: Path | None, is_one_student: bool
 ) -> dict[Path, list[ClassFile]]:
-    """Group the files by their hand-in.
+    """Group the files by their submission.
 
     A learning platform may have wrapped the class in further folders or archives. So descend while a folder has only
-    one child. In the first folder with several, each child is a hand-in. If the descent reaches a single file, or a
-    folder with one student's solutions, everything is one hand-in.
+    one child. In the first folder with several, each child is a submission. If the descent reaches a single file, or a
+    folder with one student's solutions, everything is one submission.
     """
     folder = root
     while files and all(file.name != folder for file in files):
@@ -126,7 +141,7 @@ def _hand_ins(
             continue
         if is_one_student:
             break
-        files_by_stem = defaultdict(list)  # ana.py and ana.pdf are one hand-in
+        files_by_stem = defaultdict(list)  # ana.py and ana.pdf are one submission
         for file in files:
             # A loose file lies directly in the class's folder, and not in a student's folder or archive.
             is_loose = children[file.name] == file.name and file.content is not Content.EMPTY_FOLDER
@@ -165,7 +180,7 @@ def _is_from_manual(name: Path, ours: dict[Path, OurFile]) -> bool:
 def _entries(
     path: Path, files: list[ClassFile], candidates: list[ClassFile], ours: dict[Path, OurFile]
 ) -> Iterator[Entry]:
-    """Yield the rows of one hand-in: one for each possible solution, or else one that says why there is none."""
+    """Yield the rows of one submission: one for each possible solution, or else one that says why there is none."""
     hand_in = path.name or path.resolve().name
     own_candidates = [file for file in candidates if not _is_from_manual(file.name, ours)]
     for file in own_candidates:

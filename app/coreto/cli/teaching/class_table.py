@@ -187,7 +187,7 @@ def _exit_status(verdicts: list[FileVerdict]) -> int:
 
 
 def _is_teachers(file: ClassFile, outputs: list[Path], own: OwnExercise | None) -> bool:
-    """The command's own output and the exercise file are nobody's hand-in."""
+    """The command's own output and the exercise file are nobody's submission."""
     if file.content is Content.OTHER:
         return file.name.absolute() in map(Path.absolute, outputs)
     return own is not None and file.name.absolute() == own.file.path.absolute()
