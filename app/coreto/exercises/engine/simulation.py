@@ -73,7 +73,7 @@ def simulate(solution: Solution, judge: Judge, *, is_inspected: bool = False, is
             failure = with_evidence(failure, simulation.steps, solution.handler_lines())
     solution.check_nothing_is_shared()
     shuffled_faults = tuple(simulation.shuffler.faults) if simulation.shuffler else ()
-    return Run(simulation.steps, failure, simulation.scheduler.now, shuffled_faults, simulation.skipped_steps)
+    return Run(simulation.take_steps(), failure, simulation.scheduler.now, shuffled_faults, simulation.skipped_steps)
 
 
 class _Simulation:
@@ -141,6 +141,13 @@ class _Simulation:
             if self._is_inspected:
                 step.state = self._hosts[step.node].state()
             self.solution.check_nothing_is_shared()
+
+    def take_steps(self) -> list[Step]:
+        """Return the steps, and drop this object's references to them. It is part of reference cycles, so they would
+        otherwise stay in memory until the garbage collector has traversed them all."""
+        steps, self.steps = self.steps, []
+        self.network.sent.clear()
+        return steps
 
     # What the adversary can do
 
