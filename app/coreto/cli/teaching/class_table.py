@@ -254,7 +254,7 @@ def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -
 def _table_lines(rows: list[Row], own: OwnExercise | None) -> list[str]:
     """If the terminal is too narrow for the whole table, keep its short columns, and list the failures below it."""
     messages = _("messages") if own else _("messages (ours)")
-    headings = (_("file"), _("exercise"), _("levels"), messages, _("first failure"), _("hand-in"))
+    headings = (_("file"), _("exercise"), _("levels"), messages, _("first failure"), _("submission"))
     cells = [dict(zip(headings, _cells(row), strict=True)) for row in rows]
 
     def table(*shown: str) -> Rows:
