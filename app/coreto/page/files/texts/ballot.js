@@ -14,7 +14,7 @@ const en = {
 /** @type {typeof en} */
 const pt = {
   vote: "Votação", toVote: "Voltar à votação", toChat: "Ir para o chat", sending: "Enviando …", failed: "O seu voto não foi contado.",
-  change: "Toque em outra para mudar.", right: "Você acertou.", surprise: "O cluster fez outra coisa.",
+  change: "Para mudar, toque em outra opção.", right: "Você acertou.", surprise: "O resultado foi outro.",
   voted: (letter) => `Você votou em ${letter}.`,
   answer: (letter) => `Resposta ${letter}:`,
 };

@@ -53,7 +53,7 @@ const en = {
     halted: (name, why) =>
       why === "committed_truncated"
         ? `${name} stops rather than erase a committed entry.`
-        : `${name} stops: a running server remembers that ${name} had stored more.`,
+        : `${name} stops: another server reports that ${name} has lost entries.`,
     held: () => "Nothing new happens: messages are waiting for you.",
     calm: () => "Only heartbeats are sent. Nothing else happens.",
     no_majority: () => "Nobody can be elected: a majority of the servers must be up and connected.",
@@ -79,7 +79,7 @@ const pt = {
   states: { memory: "só na memória", disk: "no disco", committed: "confirmada" },
   says: {
     request: ({ text }) => `Publique “${text}”`,
-    retry: ({ text }) => `Sem resposta? De novo: publique “${text}”`,
+    retry: ({ text }) => `Sem resposta. Repito: publique “${text}”`,
     confirmed: ({ text }) => `✓ “${text}” guardada`,
     failed: ({ text }) => `Não posso confirmar “${text}”`,
     append: (content) => `Guarde ${carried(content, "meu noop", "o noop da época")}`,
@@ -89,7 +89,7 @@ const pt = {
       `Prometo. Meu log termina ${last.text ? `em “${last.text}”` : "no noop"} da época ${last.epochName}`,
     refuse: ({ epochName }) => `Não: prometi a época ${epochName}`,
     fetch: () => "Seu log é melhor: mande para mim",
-    entries: (content) => `Aqui vai ${carried(content, "", "o noop da época")}`,
+    entries: (content) => `Estou enviando ${carried(content, "", "o noop da época")}`,
     forward: () => "Uma requisição da ana",
     result: () => "A resposta para a ana",
   },
@@ -102,19 +102,18 @@ const pt = {
     loyal: (name) => `O ${name} não promete nada: ainda tem um coordenador ativo.`,
     on_disk: (name, text) => `O ${name} tem “${text}” no disco.`,
     in_memory: (name, text) => `O ${name} tem “${text}” só na memória.`,
-    committed: (name, text) => `O ${name} conta uma maioria e confirma “${text}”.`,
-    replaced: (name, text) => `O ${name} apaga “${text}” para ficar igual ao vencedor.`,
-    forgotten: (name, text) => `O ${name} perde “${text}” junto com a memória.`,
-    mismatch: (name, other) =>
-      `O ${name} não tem as entradas anteriores, então o ${other} reenvia de um ponto anterior.`,
+    committed: (name, text) => `O ${name} obtém maioria e confirma “${text}”.`,
+    replaced: (name, text) => `O ${name} apaga “${text}” para igualar o log ao do vencedor.`,
+    forgotten: (name, text) => `O ${name} perde “${text}”, que estava só na memória.`,
+    mismatch: (name, other) => `O ${name} não tem as entradas anteriores, então o ${other} as envia também.`,
     confirmed: (name, text) => `A ${name} vê o ✓ de “${text}”.`,
     failed: (name, text) => `A ${name} fica sem o ✓ de “${text}”.`,
     halted: (name, why) =>
       why === "committed_truncated"
-        ? `O ${name} prefere parar a apagar uma entrada confirmada.`
-        : `O ${name} para: um servidor no ar lembra que ele tinha guardado mais.`,
-    held: () => "Nada de novo acontece: há mensagens esperando por você.",
-    calm: () => "Só passam heartbeats. Ninguém tem motivo para agir.",
+        ? `O ${name} se desliga para não apagar uma entrada confirmada.`
+        : `O ${name} se desliga: outro servidor avisou que ele perdeu entradas.`,
+    held: () => "Nada muda: há mensagens para você entregar.",
+    calm: () => "Os servidores só trocam heartbeats. Nada mais acontece.",
     no_majority: () => "Ninguém pode ser eleito: a maioria dos servidores precisa estar no ar e conectada.",
   },
   moved: {

@@ -41,7 +41,7 @@ const pt = {
     `O Bully ${["não tem coordenador", "tem um coordenador", "tem dois coordenadores", "tem três coordenadores"][bullies.length]}` +
     `${bullies.length ? `: ${listOf(bullies)}` : ""}. Por maioria, ${elected[0] ?? "ninguém"} coordena.`,
   reaches: "alcança",
-  majorityRule: "No fim, coordena o maior rank que alcança 2 de 3.",
+  majorityRule: "Vence o de maior rank que alcança 2 dos 3 servidores.",
   coordinates: "coordenador",
   follows: (name) => `segue ${name}`,
   waits: "sem maioria",
@@ -54,7 +54,7 @@ const pt = {
     ELECTION: ({ source, target }) => `${source} pergunta ao ${target}, de rank maior, se ele está vivo.`,
     OK: ({ source, target }) => `${source} responde OK ao ${target} e assume a eleição.`,
     COORDINATOR: ({ source, target }) => `${source} se anuncia, e ${target} passa a segui-lo.`,
-    wins: ({ source }) => `Nenhum rank maior respondeu ao ${source}, então ele ganha.`,
+    wins: ({ source }) => `Ninguém de rank maior respondeu ao ${source}, então ele ganha.`,
     lost: ({ source, target, kind }) => `${source} envia ${kind} ao ${target}, mas a mensagem não chega.`,
   },
   lost: "perdida",

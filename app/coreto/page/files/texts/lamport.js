@@ -44,7 +44,7 @@ const en = {
     vector: "",
   },
   vectors: {
-    adds: "The order is (ana, bia, caio). An event adds 1 for its owner.",
+    adds: "The order is (ana, bia, caio). Each adds 1 to their own entry.",
     receives: "Take each position's max, then add 1 for the receiver.",
     concurrent: (/** @type {string} */ one, /** @type {string} */ other) => `${one} and ${other}: each is larger in some position.`,
   },
@@ -61,12 +61,12 @@ const en = {
 const pt = {
   headlines: {
     book: "Pelo livro, a causa tem número menor que o efeito.",
-    course: "Na disciplina só o envio soma 1, e receber pode empatar.",
-    wire: "Estes são os valores que as mensagens levaram de verdade.",
+    course: "Na disciplina, só o envio soma 1, então pode haver empate.",
+    wire: "Estes são os timestamps reais das mensagens.",
     vector: "O vetor da causa não é maior que o do efeito em nenhuma posição.",
   },
   empty: {
-    people: "Ninguém fez nada desde o início da contagem. Escreva no chat, ou experimente à mão.",
+    people: "Nenhum evento desde o início da contagem. Escreva no chat ou crie eventos em “À mão”.",
     programs: "Nenhuma mensagem entre programas desde o início da contagem.",
     sandbox: "Envie uma mensagem e escolha quando ela chega.",
   },
@@ -76,7 +76,7 @@ const pt = {
   rules: { book: "Livro", course: "Disciplina", wire: "Real", vector: "Vetores" },
   begin: "evento a evento",
   again: "Contar do 0",
-  diagram: "Diagrama de sequência; escolha um evento para ver a conta",
+  diagram: "Diagrama de sequência; escolha um evento para ver o cálculo",
   zones: { past: "Passado", future: "Futuro", concurrent: "Concorrente", selected: "escolhido" },
   pastHelp: "pode ser causa",
   concurrentHelp: "sem relação",
@@ -88,19 +88,19 @@ const pt = {
   carried: "A mensagem levou este valor.",
   tooLow: (before) => `O contador já valia pelo menos ${before}: este valor é baixo demais.`,
   noValue: "Nenhum timestamp de Lamport foi encontrado nesta mensagem.",
-  atLeast: "O contador de quem recebe não aparece no tráfego: vale pelo menos isto.",
+  atLeast: "O contador de quem recebe não é visível; este é o seu valor mínimo.",
   other: { book: "Na disciplina, quem recebe só fica com o máximo:", course: "Pelo livro, quem recebe ainda soma 1:", wire: "Pelo livro, quem recebe ainda soma 1:", vector: "" },
   vectors: {
-    adds: "As posições são (ana, bia, caio). Um evento soma 1 na sua.",
-    receives: "O maior número de cada posição, e mais 1 na sua.",
+    adds: "A ordem é (ana, bia, caio). Cada um soma 1 à sua posição.",
+    receives: "Quem recebe pega o máximo de cada posição e soma 1 à sua.",
     concurrent: (one, other) => `${one} e ${other}: cada um é maior em alguma posição.`,
   },
   assumed: "recebimento presumido",
-  gaps: "Eventos fora do desenho também contam.",
+  gaps: "Eventos ocultos também contam.",
   reverse: "A recíproca não vale",
   smaller: (name, value, than) => `O ${value} de ${name} é menor que ${than}, mas não pode ter causado este evento.`,
   unrelated: (name, value) => `O ${value} de ${name} é concorrente com este evento: os números não mostram isso.`,
-  inLog: (stamp) => `No log ela tem ${stamp}: os servidores também contam.`,
+  inLog: (stamp) => `No log, o valor é ${stamp}: inclui os envios dos servidores.`,
   sandbox: { event: "evento", sendTo: (from, to) => `${from} envia para ${to}`, eventOf: (name) => `Um evento de ${name}`, deliver: "entregar", undo: "Desfazer", types: "digita" },
 };
 

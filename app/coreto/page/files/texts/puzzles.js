@@ -106,7 +106,7 @@ const pt = {
   stop: "Parar",
   undo: "Desfazer",
   again: "Recomeçar",
-  how: "Clique em uma mensagem para entregar, ou no ✕ para perder. O tempo só passa quando você manda.",
+  how: "Clique na mensagem para entregá-la, ou no ✕ para descartá-la. Você decide quando o tempo avança.",
   count: (count, most) => `jogadas: ${count} de ${most}`,
   client: "cliente",
   empty: "vazio",
@@ -131,7 +131,7 @@ const pt = {
       `A ana tem o ✓ de “${text}”, mas a mensagem sumiu do chat do novo coordenador, o ${name}.`,
     histories: ({ text, name, other }) => `Dois históricos: o ${other} mostra “${text}”, e o ${name} segue sem ela.`,
     halted: ({ text, name, other }) =>
-      `O ${name} ganhou sem “${text}”, que tem ✓. Ao receber a ordem de apagá-la, o ${other} para.`,
+      `O ${name} foi eleito sem “${text}”, que tem ✓. Para não apagá-la, o ${other} se desliga.`,
   },
   compare: "Repetir com a regra",
   replaying: "As mesmas jogadas, agora com a regra …",
@@ -141,16 +141,16 @@ const pt = {
   nothingHappens: "nada disso acontece.",
   sends: (source, target, text) => `${source} → ${target}: “${text}”.`,
   playOn: "Continuar com a regra",
-  tryAgain: "Tente causar o mesmo estrago agora. Faça as suas jogadas, ou assista ao resto da sua partida.",
+  tryAgain: "Tente causar o mesmo estrago agora. Faça novas jogadas ou assista ao resto da partida.",
   watchRest: "Resto da partida",
   switchOff: "Desligar a regra",
   survives: (text, name) => `“${text}” tem o ✓, e o coordenador ${name} mostra a mensagem, uma vez só.`,
   unconfirmed: "A ana não tem nenhum ✓, então nada foi prometido a ela.",
   outlooks: {
     safe: (_name, text) =>
-      `Não dá mais para perder “${text}”: quem ganhar uma eleição terá a mensagem. Desfaça, ou recomece.`,
+      `Não dá mais para perder “${text}”: quem ganhar uma eleição terá a mensagem. Desfaça ou recomece.`,
     erased: (_name, text) =>
-      `“${text}” sumiu, mas nunca teve ✓, então isso é permitido. Desfaça, ou envie outra mensagem.`,
+      `“${text}” sumiu, mas nunca teve ✓, então isso é permitido. Desfaça ou envie outra mensagem.`,
     outdated: (name, text) =>
       `O ${name} não tem “${text}”, mas não há problema: a época dele passou, e ele vai se atualizar.`,
   },

@@ -24,7 +24,7 @@ const pt = {
   open: "Abrir para terminais e servidores",
   risk: "Qualquer pessoa nesta rede poderá se conectar.",
   terminal: "Em um terminal:",
-  servers: "Para um servidor, digite /invite server no prompt.",
+  servers: "Para convidar um servidor, digite /invite server no prompt.",
   blocks: {
     windows:
       "O firewall do Windows pode ter uma regra que bloqueia o Coreto, ou tratar esta rede como pública: rode “coreto doctor”.",

@@ -75,7 +75,7 @@ const pt = {
   rows: {
     blocked: (text) => `✕ erro ao enviar ${text}: falta a resposta`,
     unasked: () => "✕ erro ao responder: não há requisição",
-    queued: (text) => `${text} espera: o servidor ainda deve uma resposta`,
+    queued: (text) => `${text} espera: o servidor ainda não respondeu`,
     lost: (text) => `o ${text} se perde`,
     reopened: (_text, who) => `${who} abre outro socket`,
     repeated: (id) => `id=${id} já é conhecido: não grava de novo`,
@@ -112,7 +112,7 @@ const pt = {
     saved: (name) => `Mensagens que ${name} gravou`,
     blocked: (name) => `Envios de ${name} que deram erro`,
     lost: (name) => `Mensagens de ${name} que se perderam`,
-    readable: (name) => `Textos que chegaram a ${name} sem mudança`,
+    readable: (name) => `Textos que chegaram a ${name} sem alteração`,
     topics: (name) => `Tópicos que ${name} usou`,
     listed: (name) => `Servidores na lista de ${name}`,
   },
@@ -123,7 +123,7 @@ const pt = {
       `“${request}” foi enviada de novo depois do OK, e foi descartada: mensagem nova precisa de id novo.`,
   },
   heads: { text: "texto", map: "mapa", number: "número" },
-  legend: "Bytes em hexadecimal. O azul diz o que vem: “mapa 2” são 2 campos, “texto 7” são 7 bytes.",
+  legend: "Bytes em hexadecimal. Em azul, tipo e tamanho: “mapa 2” são 2 campos, “texto 7” são 7 bytes.",
   own: "Digite a sua mensagem e veja os bytes dela",
   send: "Enviar",
 };

@@ -73,7 +73,7 @@ const en = {
 
 /** @type {typeof en} */
 const pt = {
-  noAnswer: "sem resposta vista",
+  noAnswer: "sem sinal de resposta",
   coordinator: "≈ coordenador",
   election: {
     none: "Nenhum coordenador foi anunciado no tráfego.",
@@ -91,7 +91,7 @@ const pt = {
   clocks: {
     none: "Nenhum pedido de hora foi reconhecido até este momento.",
     asks: (one, other) => `≈ ${one} pede a hora a ${other}.`,
-    tells: (one, kind) => `${one} envia ${kind}, que parece tratar da hora.`,
+    tells: (one, kind) => `${one} envia ${kind}, que parece ser sobre relógios.`,
     carried: "hora na mensagem",
     refused: "≈ recusado",
     timestamp: "timestamp do pedido",
@@ -112,10 +112,11 @@ const pt = {
     receives: (one, kind) => `${kind} chega a ${one}`,
     unknown: "Nenhum timestamp de Lamport foi reconhecido nesta mensagem.",
     before: "mensagem anterior dele",
-    greatest: "maior valor que chegou a ele desde então",
+    greatest: "maior valor recebido desde então",
     after: "próxima mensagem dele",
-    atLeast: "Pela regra de Lamport, o contador dele vale pelo menos isso depois que ele lê a mensagem.",
-    tooLow: (least) => `Se ele leu o que chegou, o contador já valia pelo menos ${least}, e este valor é baixo demais.`,
+    atLeast: "Pela regra de Lamport, este é o valor mínimo do contador após a leitura da mensagem.",
+    tooLow: (least) =>
+      `Se ele leu as mensagens recebidas, o contador já valia pelo menos ${least}, e este valor é baixo demais.`,
     programs: "Programas",
   },
   copies: {
@@ -125,7 +126,7 @@ const pt = {
       count === 1
         ? "A única mensagem chegou a todos os servidores."
         : `As ${count} mensagens chegaram a todos os servidores.`,
-    some: (count, all) => `Sem sinal de chegada a todos os servidores: ${count} de ${all}.`,
+    some: (count, all) => `Mensagens não vistas em todos os servidores: ${count} de ${all}.`,
     onlyMissing: "só as que faltam",
     message: "mensagem",
     of: (count, all) => `${count} de ${all}`,
@@ -133,7 +134,7 @@ const pt = {
     copy: en.copies.copy,
     unseen: "não vista",
     limit:
-      "✓ recebeu a requisição do cliente. ≈ uma cópia com este texto chegou esse tempo depois. O tráfego não mostra o que um servidor grava, nem o que ele lê de uma pasta compartilhada.",
+      "✓ recebeu a requisição do cliente. ≈ uma cópia com este texto chegou após o tempo indicado. O tráfego não mostra o que um servidor grava, nem o que ele lê de uma pasta compartilhada.",
   },
 };
 
