@@ -16,7 +16,8 @@ from itertools import islice
 from pathlib import Path
 
 from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
-from coreto.exercises.explaining.explanation import Explanation
+from coreto.exercises.explaining.digest import Digest, needs_digest
+from coreto.exercises.explaining.explanation import TEXT_COLUMNS, Explanation
 from coreto.exercises.planning.schedule import Schedule
 from coreto.exercises.search import Search
 from coreto.exercises.source_map import NO_HELPERS, SourceMap
@@ -128,7 +129,7 @@ class _Test:
                 seed = failed_run.schedule.seed
                 paragraphs = (
                     _("{level}: seed {seed} fails", level=exercise.level_heading(number), seed=seed),
-                    Explanation(self._path, self._source, failed_run.failure, failed_run).text(),
+                    _text_of(Explanation(self._path, self._source, failed_run.failure, failed_run)),
                     _("To repeat only this run, pass level={level}, seeds={seed}.", level=number, seed=seed),
                 )
                 return "\n\n".join(paragraphs), [failed_run.schedule]
@@ -152,6 +153,10 @@ class _Test:
                     load_exercise(self._task)  # if the task's library is at fault, this raises that error instead
                 raise
             yield Search(solution, self._task)
+
+
+def _text_of(explanation: Explanation) -> str:
+    return Digest(explanation).text(TEXT_COLUMNS) if needs_digest(explanation, TEXT_COLUMNS) else explanation.text()
 
 
 def _path_of(argument: object) -> Path:

@@ -18,6 +18,7 @@ from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.teaching.own_exercise import OwnExercise, node_count_text, simulate_command
 from coreto.exercises.catalogue import DEFAULT_SEEDS as DEFAULT_SEEDS  # noqa: PLC0414 -- a released name
 from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.explaining.digest import Digest, needs_digest
 from coreto.exercises.explaining.explanation import Explanation
 from coreto.exercises.shrinking import FailedRun
 from coreto.exercises.source_map import (
@@ -232,8 +233,17 @@ class _Session:
         if self._exercise is not None:
             _print("")
         width = columns(sys.stdout)
-        verdict = explanation.verdict_lines(width) + [line for warning in self._warnings for line in _wrap(warning)]
-        commands = self._next_commands(explanation)
+        warnings = [line for warning in self._warnings for line in _wrap(warning)]
+        repeat_advice, page_advice = self._repeat_advice(), self._page_advice(explanation)
+        if needs_digest(explanation, width):
+            digest = Digest(explanation)
+            # The opening's last sentence already introduces the page's command.
+            _print(*digest.opening_lines(width), *page_advice[1:], "", *digest.closing_lines(width), *warnings)
+            if repeat_advice:
+                _print("", *repeat_advice)
+            return
+        verdict = explanation.verdict_lines(width) + warnings
+        commands = repeat_advice + page_advice
         if not explanation.steps:
             _print(*verdict, *commands)
             return
@@ -249,14 +259,16 @@ class _Session:
         else:
             _print(*opening, *ending)
 
-    def _next_commands(self, explanation: Explanation) -> list[str]:
-        lines = []
-        if self._failed_seed is not None and not self._is_debugging:
-            lines += [_("To repeat this run with print() and breakpoint() enabled:"), "  " + self._repeat_command()]
-        if explanation.steps and self._options.page is None:
-            page_command = self._repeat_command("--page", "failure.html")
-            lines += [_("To see every variable after each of these steps:"), "  " + page_command]
-        return lines
+    def _repeat_advice(self) -> list[str]:
+        if self._failed_seed is None or self._is_debugging:
+            return []
+        return [_("To repeat this run with print() and breakpoint() enabled:"), "  " + self._repeat_command()]
+
+    def _page_advice(self, explanation: Explanation) -> list[str]:
+        if not explanation.steps or self._options.page is not None:
+            return []
+        command = self._repeat_command("--page", "failure.html")
+        return [_("To see every variable after each of these steps:"), "  " + command]
 
     def as_data(self) -> dict[str, object]:
         failure_data = None

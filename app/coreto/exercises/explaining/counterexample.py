@@ -56,6 +56,7 @@ __all__ = [
     "ToldEvent",
     "ToldNode",
     "ToldStep",
+    "brief_notes",
     "has_untold_steps",
     "long_timer_hints",
     "notes",
@@ -130,13 +131,18 @@ class ToldEvent(NamedTuple):
     sentence: str
     is_decisive: bool
     """False for events that also occur in a correct run, such as storing a client's message."""
+    gist: str = ""
+    """A shorter form of the sentence."""
 
 
 def tell_story(run: Run, story: Sequence[Event]) -> list[ToldEvent]:
     """Return the summary lines to display: the decisive events, and those whose step appears in the diagram."""
     numbers = _numbers(run)
     events = [event for event in story if event.is_decisive or event.step in numbers]
-    return [ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive) for event in events]
+    return [
+        ToldEvent(numbers.get(event.step), event.place, event.sentence, event.is_decisive, event.gist)
+        for event in events
+    ]
 
 
 def has_untold_steps(run: Run) -> bool:
@@ -149,17 +155,7 @@ def notes(run: Run) -> list[str]:
     """Return the sentences that go below the diagram: how to read it, and what did not happen."""
     assert run.failure is not None
     loop = loop_of(run)
-    if loop and loop.flooding_steps:
-        legend = _("! marks the steps that contribute most to flooding the simulation.")
-    elif not run.failure.is_late:
-        legend = _("! marks where the bug shows up.")
-    elif run.failure.evidence or loop:
-        legend = _("! marks the steps involved in the failure.")
-    else:
-        legend = _(
-            "! marks the last step of each node that may be stuck, and any step that left a node without a timer for "
-            "the rest of the run."
-        )
+    legend = _legend(run, loop)
     if has_untold_steps(run):
         legend += " " + _(
             "The diagram traces the failure back to its causes and omits {count} of {total} steps.",
@@ -169,15 +165,42 @@ def notes(run: Run) -> list[str]:
     return [
         legend,
         *(_loop_sentences(run, loop) if loop else ()),
-        *_variable_sentences(run, loop),
+        *_variable_sentences(run, loop, nodes_in_focus(run)),
         *_repetition_sentences(run),
         *timer_sentences(run),
         *_interruption_sentences(run),
     ]
 
 
-def timer_sentences(run: Run) -> Iterator[str]:
-    """Describe which nodes have no timers left, and what each idle node is still waiting for when the run ends."""
+def brief_notes(run: Run, node: int) -> list[str]:
+    """Return the notes for a `digest`, the most important first. They give the final state of only one node."""
+    loop = loop_of(run)
+    return [
+        _legend(run, loop),
+        *_interruption_sentences(run),
+        *_variable_sentences(run, None, {node}),
+        *timer_sentences(run, node),
+        *_repetition_sentences(run),
+    ]
+
+
+def _legend(run: Run, loop: Loop | None) -> str:
+    assert run.failure is not None
+    if loop and loop.flooding_steps:
+        return _("! marks the steps that contribute most to flooding the simulation.")
+    if not run.failure.is_late:
+        return _("! marks where the bug shows up.")
+    if run.failure.evidence or loop:
+        return _("! marks the steps involved in the failure.")
+    else:
+        return _(
+            "! marks the last step of each node that may be stuck, and any step that left a node without a timer for "
+            "the rest of the run."
+        )
+
+
+def timer_sentences(run: Run, only_node: int | None = None) -> Iterator[str]:
+    """Describe which nodes have no timers left, and what each idle node (or `only_node`) waits for at the end."""
     numbers = _numbers(run)
     last_steps = last_timer_steps(run)
     for step in last_steps:
@@ -187,6 +210,8 @@ def timer_sentences(run: Run) -> Iterator[str]:
         assert last_step.state is not None
         if not last_step.state.timers and not any(step.node == last_step.node for step in last_steps):
             yield _("At the end, node {node} has no running timer.", node=last_step.node)
+        if only_node not in (None, last_step.node):
+            continue
         actions = [action for step in node_steps for action in step.actions]
         seconds_by_name = {action.name: action.seconds for action in actions if isinstance(action, SetTimer)}
         for name in last_step.state.timers[:TIMERS_MAX]:
@@ -343,7 +368,7 @@ def _loop_sentences(run: Run, loop: Loop) -> Iterator[str]:
         yield _("The diagram omits {count} of the steps that led to the loop.", count=omitted_count)
 
 
-def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
+def _variable_sentences(run: Run, loop: Loop | None, shown_nodes: set[int]) -> Iterator[str]:
     """Describe each running node's variables after one round of the loop, and again at the end of the run if they
     changed."""
     assert run.failure is not None
@@ -351,7 +376,6 @@ def _variable_sentences(run: Run, loop: Loop | None) -> Iterator[str]:
         return
     stop = run.steps.index(loop.round[-1]) + 1 if loop else len(run.steps)
     states = {step.node: step.state for step in run.steps[:stop] if step.state}
-    shown_nodes = nodes_in_focus(run)
     last_states = {step.node: step.state for step in run.steps if step.state}
     for node, state in sorted(states.items()):
         if node not in shown_nodes or not state.is_up or not state.variables:

@@ -26,6 +26,9 @@ NODE_COLUMN_WIDTH = 7
 MARGIN = " " * 13
 """Space for a step's number and time."""
 TEXT_WIDTH_MIN = 30
+LIST_INDENT = " " * 6
+LISTED_ROWS_MAX = 20
+"""In a list, a step with more rows than this loses those in the middle."""
 
 
 def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -> Iterator[str]:
@@ -54,6 +57,23 @@ def draw(steps: list[ToldStep], columns: int, story: Sequence[ToldEvent] = ()) -
         yield from wrap_text(_("⋮ marks omitted steps; use --page or --json to see them."), columns)
 
 
+def draw_list(steps: Sequence[ToldStep], columns: int) -> Iterator[str]:
+    """Yield scattered steps without lanes, which would connect nothing and take up to half of each row."""
+    first_of_round = next((step for step in steps if step.repetitions), None)
+    for step in steps:
+        if step is first_of_round:
+            yield LIST_INDENT + "═══ " + _("these steps repeat") + " ═══"
+        label = _label(step)
+        first, *others = wrap_text(_sentence(step), _text_width(columns, len(label)))
+        rows = [label + first, *(MARGIN + other for other in others)]
+        for detail in _details(step):
+            rows += (LIST_INDENT + row for row in wrap_text(detail, _text_width(columns, len(LIST_INDENT)), "  "))
+        if len(rows) > LISTED_ROWS_MAX:
+            half = LISTED_ROWS_MAX // 2
+            rows[half - 1 : -half] = [LIST_INDENT + "⋮"]
+        yield from rows
+
+
 def draw_story(story: Sequence[ToldEvent], columns: int) -> Iterator[str]:
     """Yield the lines of the failure summary, showing each event's step number and source line."""
     headings = _("step"), _("line")
@@ -80,16 +100,27 @@ def _step_lines(step: ToldStep, columns: int) -> Iterator[str]:
         event_lanes = _node_column(step).rjust(NODE_COLUMN_WIDTH) + "  "
         idle_lanes = " " * len(event_lanes)
     text_width = _text_width(columns, len(MARGIN) + len(idle_lanes))
-    sentence = step.sentence
-    if step.cause is not None:
-        sentence += " " + _("(from step {number})", number=step.cause)
-    texts = list(wrap_text(sentence, text_width, "    "))
-    for detail in filter(None, (step.edits, *step.actions, step.path)):
+    texts = list(wrap_text(_sentence(step), text_width, "    "))
+    for detail in _details(step):
         texts += wrap_text("  " + detail, text_width, "    ")
-    mark = "!" if step.is_evidence else " "
-    yield f"{mark}{step.number:>3} {step.time:6.3f}  {event_lanes}{texts[0]}"
+    yield _label(step) + event_lanes + texts[0]
     for text in texts[1:]:
         yield MARGIN + idle_lanes + text
+
+
+def _label(step: ToldStep) -> str:
+    mark = "!" if step.is_evidence else " "
+    return f"{mark}{step.number:>3} {step.time:6.3f}  "
+
+
+def _sentence(step: ToldStep) -> str:
+    if step.cause is None:
+        return step.sentence
+    return step.sentence + " " + _("(from step {number})", number=step.cause)
+
+
+def _details(step: ToldStep) -> Iterator[str]:
+    return filter(None, (step.edits, *step.actions, step.path))
 
 
 def _has_lanes(step: ToldStep) -> bool:

@@ -8,7 +8,7 @@ from coreto.exercises.explaining.counterexample import ToldEvent, ToldStep, long
 from coreto.exercises.explaining.drawing import draw, draw_story
 from coreto.exercises.explaining.story import story_of
 from coreto.exercises.shrinking import FailedRun
-from coreto.exercises.source_map import locate
+from coreto.exercises.source_map import Location, locate
 from coreto.exercises.trace import Failure
 from coreto.output.line_wrapping import wrap_text
 from coreto.texts.user_text import excerpt
@@ -30,13 +30,18 @@ class Explanation:
         self.notes: list[str] = []
         self.hints: list[str] = []
         """Likely causes, which are shown with the failure's sentence."""
+        self.run = failed_run.run if failed_run else None
         self._path = path
+        self._source = source
         if failed_run is not None and (run := failed_run.run).steps:
             story = story_of(run, source)
             self.story = tell_story(run, story)
             self.steps = tell(run, failed_run.schedule.node_count, story)
             self.notes = notes(run)
             self.hints = long_timer_hints(run)
+
+    def locate(self, line: int) -> Location:
+        return locate(line, self._path, self._source)
 
     def place(self) -> list[str]:
         """Return the file and line in the form that editors turn into a link, and the text of that line."""
@@ -46,13 +51,13 @@ class Explanation:
         return [f"{path}:{number}: {excerpt(code, SOURCE_CHARACTERS_MAX)}"]
 
     def verdict_lines(self, columns: int) -> list[str]:
-        return [*self.place(), *_wrapped([self.failure.sentence, *self.hints], columns)]
+        return [*self.place(), *wrapped([self.failure.sentence, *self.hints], columns)]
 
     def diagram_lines(self, columns: int) -> list[str]:
         return list(draw(self.steps, columns, self.story))
 
     def note_lines(self, columns: int) -> list[str]:
-        return _wrapped(self.notes, columns)
+        return wrapped(self.notes, columns)
 
     def story_lines(self, columns: int) -> list[str]:
         return list(draw_story(self.story, columns))
@@ -63,5 +68,5 @@ class Explanation:
         return "\n\n".join("\n".join(part) for part in parts if part)
 
 
-def _wrapped(sentences: list[str], columns: int) -> list[str]:
+def wrapped(sentences: list[str], columns: int) -> list[str]:
     return [line for sentence in sentences for line in wrap_text(sentence, columns)]

@@ -62,6 +62,11 @@ class Event(NamedTuple):
         callers = (self.step.callers or {}).get(self.line, set()) - {self.line}
         return format_call(min(callers), self.line) if len(callers) == 1 else str(self.line)
 
+    @property
+    def gist(self) -> str:
+        """The sentence, without the step's executed lines if it is only a symptom."""
+        return self.sentence if self.is_decisive else self.sentence.removesuffix(_of_lines(self.step))
+
 
 def story_of(run: Run, source: str) -> list[Event]:
     """Return the events in order, or none if this kind of failure has no story.
