@@ -522,6 +522,13 @@ def test_paste_that_quotes_a_command_waits_for_an_answer(paste, ana, chat, monke
     assert stored_texts(chat) == (["look:\n/quit\n\twhy?"], [])
 
 
+def test_commands_that_a_program_types_at_once_run_one_by_one(ana):
+    ana.types("/publish geral um\r/mistyped\r/publish geral dois\r/publish geral x")
+    ana.sees("<ana> um")
+    ana.sees("<ana> dois")
+    ana.has_typed("ana> /publish geral x")
+
+
 def test_oversized_paste_can_be_shortened_and_sent(ana, chat):
     ana.types(PASTE.format("/message bia " + "x" * 4097) + ENTER)
     ana.sees("Nothing was sent")

@@ -17,6 +17,7 @@ InputKind = Literal["single", "list", "ambiguous"]
 _OPENING_COMMANDS = ("login", "join", "channel")
 """A list that begins with one of these says where its plain lines go."""
 _LINE_BREAK = re.compile(r"\r\n?|\n")
+_LONE_COMMAND = re.compile(r"/[\w-]*")
 
 
 def kind_of(text: str) -> InputKind:
@@ -64,7 +65,21 @@ def may_continue(line: str) -> bool:
     return is_command(line) and (command is None or command.takes_text)
 
 
-def is_complete_command(line: str) -> bool:
+def is_script(text: str) -> bool:
+    """Whether lines that a terminal delivered together, without marking a paste, should run one by one.
+
+    They do if all are complete commands. They may then come from a program that drives a pseudo-terminal, which could
+    not answer a question.
+    """
+    *lines, unfinished = _LINE_BREAK.split(text)
+    if command_of(unfinished) in (None, PLAIN_TEXT):  # a known command's arguments may still be on their way
+        lines.append(unfinished)
+    return all(_is_complete_command(line) for line in lines if bare(line))
+
+
+def _is_complete_command(line: str) -> bool:
+    if _LONE_COMMAND.fullmatch(bare(line)) and command_of(line) is None:
+        return True  # unknown, but it has no recipient and no text that could go astray
     try:
         return parse(line).command is not PLAIN_TEXT
     except ExplainedError:

@@ -17,7 +17,7 @@ from prompt_toolkit.keys import Keys
 from prompt_toolkit.search import stop_search
 
 from coreto.prompt.interpreter.completion import suggest
-from coreto.prompt.interpreter.pasted_input import may_continue
+from coreto.prompt.interpreter.pasted_input import is_script, may_continue
 from coreto.prompt.session import ChatSession
 
 ESCAPE_SECONDS = 0.05
@@ -105,9 +105,14 @@ def _bind_unmarked_pastes(bindings: KeyBindings) -> None:
     def is_pasting() -> bool:
         app = get_app()
         waiting_keys = app.key_processor.input_queue
-        has_more_text = bool(waiting_keys) and (waiting_keys[0].data.isprintable() or waiting_keys[0].data.isspace())
-        is_continued = "\n" in app.current_buffer.text and time.monotonic() < pasting_until
-        return (has_more_text or is_continued) and may_continue(app.current_buffer.text)
+        has_more_text = bool(waiting_keys) and _is_text(waiting_keys[0])
+        text = app.current_buffer.text
+        if not may_continue(text):
+            return False
+        if "\n" in text:
+            return has_more_text or time.monotonic() < pasting_until
+        waiting_text = "".join(key.data for key in waiting_keys if _is_text(key))
+        return has_more_text and not is_script(f"{text}\n{waiting_text}")
 
     @bindings.add("enter", filter=is_pasting)
     @bindings.add("tab", filter=is_pasting & Condition(lambda: "\n" in get_app().current_buffer.text))
@@ -115,6 +120,10 @@ def _bind_unmarked_pastes(bindings: KeyBindings) -> None:
         nonlocal pasting_until
         event.current_buffer.insert_text("\t" if event.data == "\t" else "\n")
         pasting_until = time.monotonic() + PASTE_GAP_SECONDS
+
+
+def _is_text(key: KeyPress) -> bool:
+    return key.data.isprintable() or key.data.isspace()
 
 
 def ignored_keys() -> KeyBindings:

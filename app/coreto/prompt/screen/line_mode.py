@@ -31,7 +31,7 @@ from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
-from coreto.prompt.interpreter.pasted_input import is_complete_command, may_continue
+from coreto.prompt.interpreter.pasted_input import is_script, may_continue
 from coreto.prompt.screen.waiting_input import has_waiting_input
 from coreto.prompt.session import ChatSession, Mode
 from coreto.texts import _
@@ -265,17 +265,13 @@ class LineMode:
 
 
 def _with_pasted_lines(first_line: str, terminal: TextIO) -> list[str]:
-    """Join a command such as /message with the lines that were pasted along with it.
-
-    Lines that are all complete commands stay separate: they may come from a script that drives a pseudo-terminal, which
-    could not answer a question.
-    """
+    """Join a command such as /message with the lines that were pasted along with it."""
     lines = [first_line]
     while may_continue(first_line) and has_waiting_input(terminal) and (line := terminal.readline()):
         if len(lines) <= PASTED_LINES_MAX:
             lines.append(line)
-    is_script = all(is_complete_command(line) for line in lines if bare(line))
-    return lines if is_script else ["".join(lines)]
+    text = "".join(lines)
+    return lines if is_script(text) else [text]
 
 
 def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
