@@ -20,7 +20,7 @@ from coreto.prompt.names import saved_codes
 from coreto.prompt.names.saved_codes import SavedCodes
 from coreto.prompt.session import ChatSession
 from coreto.wire.name_codes import code_in, new_code
-from tests.prompt.fake_screen import Person, Screen
+from tests.prompt.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
 
 pytestmark = pytest.mark.processes
@@ -190,6 +190,7 @@ def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_take
     answer(prof, "/message ana segredo", "To send it anyway, answer yes.")
     answer(prof, "Não", "Nothing was sent")
     answer(prof, "/message ana é você?", "somebody else may read this")
+    wait_for(lambda: prof.screen.text().count("To send it anyway") == 2, prof.screen)
     prof.types("yes\r")
     classmate.sees("é você?")
     answer(ana, f"/login ana {code}", "Welcome")

@@ -42,7 +42,7 @@ NOTES = {
     "08-memory": "512 MiB",
     "10-asks": "Qual é a senha?",
     "11-build": "failed to build",
-    "12-empty": "no check.toml",
+    "12-empty": "neither a compose file nor a check.toml",
 }
 
 

@@ -136,7 +136,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
-    servers["lab2"].wait_said("If it is lost")
+    servers["lab2"].wait_said("If that machine is gone")
     chat, take_over, _guide = advised(servers["lab2"].errors(), "If that machine is gone, the teacher should run")
     wait_for_messages(lab.address("lab2"))
     shown = run(*chat, "--base-port", str(lab.base_port), "--user", "bia", commands="/join geral\n/history\n")
