@@ -192,11 +192,10 @@ def _legend(run: Run, loop: Loop | None) -> str:
         return _("! marks where the bug shows up.")
     if run.failure.evidence or loop:
         return _("! marks the steps involved in the failure.")
-    else:
-        return _(
-            "! marks the last step of each node that may be stuck, and any step that left a node without a timer for "
-            "the rest of the run."
-        )
+    return _(
+        "! marks the last step of each node that may be stuck, and any step that left a node without a timer for "
+        "the rest of the run."
+    )
 
 
 def timer_sentences(run: Run, only_node: int | None = None) -> Iterator[str]:
