@@ -81,8 +81,8 @@ SENTENCES: dict[Variant, str] = {
         "{asker} has a higher rank, and will ask to take over when its log has been up to date for {time}"
     ),
     (ev.HandoverChanged, "waits_longer"): N_(
-        "{asker} has a higher rank, and will ask to take over when its log has been up to date for {time}; this wait "
-        "is longer than usual, because last time it did not stay coordinator for long"
+        "{asker} has a higher rank, but waits longer than usual because it lost the coordinator role quickly last "
+        "time; it will ask to take over when its log has been up to date for {time}"
     ),
     (ev.HandoverChanged, "asked"): N_("{asker} asks to take over: it has a higher rank, and its log is up to date"),
     (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker} and stops accepting writes"),

@@ -207,7 +207,9 @@ def _blank_disk(session: ChatSession, name: str) -> Done:
     if not is_needed or not copy:
         return Done(request.reply())
     warning = _(
-        "{name} is running again with a blank disk, but too few servers may be available to restore its log.", name=name
+        "{name} is running again with a blank disk, but restoring its log takes a majority of the voters with their "
+        "data intact, and that majority may not be available.",
+        name=name,
     )
     return Done(f"{warning} {how_to_restore(copy)}")
 

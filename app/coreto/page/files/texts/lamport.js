@@ -44,7 +44,7 @@ const en = {
     vector: "",
   },
   vectors: {
-    adds: "The order is (ana, bia, caio). Each adds 1 to their own entry.",
+    adds: "Order: (ana, bia, caio). Each event adds 1 to its owner's entry.",
     receives: "Take each position's max, then add 1 for the receiver.",
     concurrent: (/** @type {string} */ one, /** @type {string} */ other) => `${one} and ${other}: each is larger in some position.`,
   },
@@ -91,7 +91,7 @@ const pt = {
   atLeast: "O contador de quem recebe não é visível; este é o seu valor mínimo.",
   other: { book: "Na disciplina, quem recebe só fica com o máximo:", course: "Pelo livro, quem recebe ainda soma 1:", wire: "Pelo livro, quem recebe ainda soma 1:", vector: "" },
   vectors: {
-    adds: "A ordem é (ana, bia, caio). Cada um soma 1 à sua posição.",
+    adds: "Ordem: (ana, bia, caio). Cada evento soma 1 à posição do autor.",
     receives: "Quem recebe pega o máximo de cada posição e soma 1 à sua.",
     concurrent: (one, other) => `${one} e ${other}: cada um é maior em alguma posição.`,
   },

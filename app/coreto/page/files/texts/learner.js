@@ -126,7 +126,7 @@ const pt = {
     refused: () => "A sua mensagem foi recusada.",
     touched: (names) => `Não vale mexer em ${listOf(names)}. Recomece.`,
     stopped: (names) => `Você derrubou ou pausou ${listOf(names)}. Recomece.`,
-    ahead: ([name], seconds) => `O relógio do ${name} se deslocou ${Math.round(Number(seconds))}\u00a0s.`,
+    ahead: ([name], seconds) => `O relógio do ${name} foi alterado em ${Math.round(Number(seconds))}\u00a0s.`,
     believers: (names) =>
       names.length ? `Só o ${listOf(names)} acha que coordena.` : "Nenhum servidor acha que coordena.",
   },

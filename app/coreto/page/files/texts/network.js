@@ -123,7 +123,7 @@ const pt = {
     ready: "“Estou vivo”, para o broker",
     heartbeat: "“Estou vivo”, para a referência",
     following: "“Seus heartbeats não chegam, mas ainda sigo você”",
-    ping: "“Estes são os meus atrasos. E os seus?”",
+    ping: "“Estas são as minhas latências. E as suas?”",
     pong: "Resposta usada para medir o tempo de ida e volta",
     clock_ask: "“Que horas são aí?”",
     clock_tell: "A hora de um servidor",

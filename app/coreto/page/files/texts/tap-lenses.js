@@ -126,7 +126,7 @@ const pt = {
       count === 1
         ? "A única mensagem chegou a todos os servidores."
         : `As ${count} mensagens chegaram a todos os servidores.`,
-    some: (count, all) => `Mensagens não vistas em todos os servidores: ${count} de ${all}.`,
+    some: (count, all) => `Mensagens que podem faltar em algum servidor: ${count} de ${all}.`,
     onlyMissing: "só as que faltam",
     message: "mensagem",
     of: (count, all) => `${count} de ${all}`,
