@@ -1,7 +1,7 @@
 """The result of a health check: `ClusterState`, which `assess` creates, and the prompt and the web interface show.
 
-Anything that was not observed is `unknown` or None, and never counts as zero or as healthy. "The service" is what the
-servers do together; a message also needs the broker, and `writes` takes that into account.
+Anything that was not observed is `unknown` or None, and never counts as zero or as healthy. "The service" means the
+servers alone. A client's message reaches them through the broker, so `writes` also reflects the broker's state.
 """
 
 from __future__ import annotations

@@ -179,7 +179,8 @@ class DataFolder:
             ) from None
 
     def _refuse_other_files(self) -> None:
-        """Raise `FolderError` if this folder, which Coreto has never locked, belongs to somebody else."""
+        """Raise `FolderError` if this folder, which Coreto has never locked, is a backup or contains files that Coreto
+        didn't create."""
         if (self.path / BACKUP_MANIFEST).exists():
             raise FolderError(
                 _(

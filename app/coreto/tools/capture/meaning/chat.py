@@ -7,7 +7,8 @@
     login      it is a client's first request, and contains a name that is not a channel
 
 The result is a `Form` for each shape: its purpose (`act`), the reason, and its field paths. If behaviour is
-inconclusive, a known word in the kind decides (see `words`), and the reason is "named".
+inconclusive, the purpose is inferred from a keyword in the request's kind, such as "login" in `{"op": "login"}` (see
+`words`), and the reason is "named".
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ class RequestStyle(NamedTuple):
     """Whether each field is also sent under the names that other programs use."""
 
     def alternatives(self) -> Iterator[RequestStyle]:
-        """Yield the styles to try if a request in this one fails."""
+        """Yield the fallback styles to try when a request sent in this style fails."""
         if not self.synonyms:
             yield self._replace(synonyms=True)
         kinds: tuple[TimestampKind, ...] = ("int", "iso")
