@@ -145,6 +145,28 @@ def test_shared_variable_that_is_restored_before_the_run_ends_is_found():
         task_search(source, task_with(requests=FINAL_READ)).test_level(1, range(1))
 
 
+@pytest.mark.parametrize(
+    ("outside", "change"),
+    [
+        ("class Box: pass\nbox = Box()", "box.count = 1"),
+        ("class Box: pass\nbox = Box(); box.count = 0", "box.count += 1"),
+        ("class Box: pass\nbox = Box(); box.count = 0", "box.__dict__ = {'count': 1}"),
+        ("class Box: pass\nbox = Box(); box.count = 0", "box.total = vars(box).pop('count')"),
+        ("class Box: __slots__ = ['count']\nbox = Box(); box.count = 0", "box.count += 1"),
+        ("class Box(list): pass\nbox = Box()", "box.append(1)"),
+        ("class Box(bytearray): pass\nbox = Box()", "box.append(1)"),
+        ("class Box(random.Random): pass\nbox = Box(1)", "box.random()"),
+        ("import enum\nRole = enum.Enum('Role', 'box')", "Role.box.count = 1"),
+        ("def make(box):\n def add():\n  nonlocal box; box += 1\n return add\nadd = make(0)", "add()"),
+    ],
+)
+def test_shared_object_that_changes_after_a_clean_check_is_found(outside, change):
+    snapshot = (solution := task_search(node() + outside, task_with()).solution).shared_state
+    assert snapshot.changed_name() is None
+    exec(change, solution.node_class.on_start.__globals__, {})
+    assert snapshot.changed_name() == "box"
+
+
 def test_slow_starter_meets_faults_after_its_first_report():
     source = node("assert not self.load('up'); self.set_timer(0, 9.5)", timer="self.store(up=1); self.report(id=1)")
     search = task_search(source, task_with(["restarts"], "yield 0, 1, {}"))

@@ -105,6 +105,8 @@ class Search:
         return all(run.failure is None for run in runs)
 
     def warnings(self) -> list[str]:
+        if not self.exercise.judge.may_warn:
+            return []
         judge = self.exercise.judge(self.draw_schedule(1, LONG_HOLD_SEED))
         self._simulate(judge)
         return judge.warnings()

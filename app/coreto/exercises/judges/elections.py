@@ -150,6 +150,7 @@ class MajorityJudge(_ElectionJudge):
     """An epoch has at most one coordinator, and only a majority can elect one."""
 
     report_forms = ({"coordinator": int, "epoch": int},)
+    may_warn = True
 
     def __init__(self, schedule: Schedule) -> None:
         super().__init__(schedule)

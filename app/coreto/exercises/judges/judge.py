@@ -52,6 +52,8 @@ class Judge:
     """Whether a correct solution may depend on some requests, as it can in a teacher's task; see `shrinking`."""
     may_skip_idling: ClassVar[bool] = False
     """Whether the search may use `engine.idling`. A judge that counts messages needs them all."""
+    may_warn: ClassVar[bool] = False
+    """Whether the judge implements `warnings`, which costs an extra run."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule

@@ -38,6 +38,9 @@ _TRANSPARENT_MODULES = ("builtins", "collections", "itertools", "types", "_colle
 a logger, change their internal caches even if the solution shares nothing."""
 _FROZEN = (tuple, frozenset, property, staticmethod, classmethod, BuiltinFunctionType, GetSetDescriptorType)
 """Objects of exactly these types always hold the same parts."""
+_CONTAINERS = (list, tuple, deque, set, frozenset, bytearray, array)
+_WITH_CONTENTS = (dict, *_CONTAINERS, Random, itertools.count)
+"""Instances of these types and their subclasses have more state than their attributes."""
 _UNSET = object()
 
 Part = tuple[str | None, object]
@@ -62,8 +65,10 @@ class Snapshot:
         self._views: list[Collection[object]] = []
         """Live views of all namespaces and plain containers. Comparing them in one pass is fast enough for every
         step."""
+        self._holders: list[object] = []
+        """Closure cells and plain instances, such as enum members. `gc.get_referents` gives a quick view of each."""
         self._other_records: list[_Record] = []
-        """The `_records` that `_views` doesn't cover."""
+        """The `_records` that neither `_views` nor `_holders` covers."""
         self._records: list[_Record] = []
         """For each object: the name of the variable through which it was reached, a function that reads its contents,
         and its contents at the start."""
@@ -71,7 +76,7 @@ class Snapshot:
         """For the solution's modules and classes, and `Node`: the live attributes, and a copy of the initial ones."""
         self._seen: dict[int, object] = {}
         self._viewed: list[object] = []
-        """The contents of `_views` at the last check that found no changes."""
+        """The result of `_read_views` at the last check that found no changes."""
         self.add(module, *helpers)
 
     def add(self, *modules: ModuleType) -> None:
@@ -104,7 +109,8 @@ class Snapshot:
         return variable
 
     def _read_views(self) -> list[object]:
-        return [*map(len, self._views), *itertools.chain.from_iterable(self._views)]
+        views = [*self._views, *map(gc.get_referents, self._holders)]
+        return [*map(len, views), *itertools.chain.from_iterable(views)]
 
     def _rebound_variable(self) -> Variable | None:
         for module_name, namespace, at_start in self._namespaces:
@@ -133,13 +139,25 @@ class Snapshot:
         elif not isinstance(value, type | ModuleType) and self._is_transparent(type(value)):
             contents = _contents_of(value)
             self._records.append((variable, partial(_contents_of, value), contents))
-            if type(value) is dict:
-                self._views += [value, value.values()]
-            elif type(value) in (list, set, deque):
-                self._views.append(value)
-            elif type(value) not in _FROZEN:
+            if type(value) not in _FROZEN and not self._add_views(value):
                 self._other_records.append(self._records[-1])
             yield from ((None, part) for part in (type(value), *contents))
+
+    def _add_views(self, value: Any) -> bool:  # noqa: ANN401 -- any object in the solution
+        """Watch an object through views, if they show every change to it. Return whether they do."""
+        kind = type(value)
+        if kind is dict:
+            self._views += [value, value.values()]
+        elif kind in (list, set, deque):
+            self._views.append(value)
+        elif kind is CellType or (self._is_hers(kind) and not issubclass(kind, _WITH_CONTENTS)):
+            self._holders.append(value)
+            with suppress(AttributeError):
+                attributes = object.__getattribute__(value, "__dict__")
+                self._views += [attributes, attributes.values()]
+        else:
+            return False
+        return True
 
     def _parts_of_function(self, function: FunctionType) -> Iterator[Part]:
         if all(function.__globals__ is not vars(module) for module in self._modules.values()):
@@ -175,7 +193,7 @@ def _contents_of(value: Any) -> list[object]:  # noqa: ANN401 -- any object in t
     contents: list[object] = []
     if isinstance(value, dict):
         contents += [*dict.keys(value), *dict.values(value)]
-    for container in (list, tuple, deque, set, frozenset, bytearray, array):
+    for container in _CONTAINERS:
         if isinstance(value, container):
             contents += container.__iter__(value)  # type: ignore[arg-type]
     if isinstance(value, Random):
