@@ -13,7 +13,7 @@ pytestmark = pytest.mark.processes
 WITHOUT_TOOLS = """
 import sys
 sys.modules.update({"coreto.tools": None})
-import coreto.cli.teaching.scenario, coreto.cli.teaching.simulate
+import coreto.cli.teaching.campaigns, coreto.cli.teaching.scenario, coreto.cli.teaching.simulate
 import coreto.page.hosting.server_process, coreto.page.teaching.votes
 from coreto.__main__ import program
 program()

@@ -42,9 +42,9 @@ def ran(monkeypatch):
     """Replace the runs by given reports, and skip the shrinking."""
 
     def ran(*reports):
-        monkeypatch.setattr("coreto.cli.teaching.simulate.run_seeds", lambda campaign, sink: iter(reports))
+        monkeypatch.setattr("coreto.cli.teaching.campaigns.run_seeds", lambda campaign, sink: iter(reports))
         monkeypatch.setattr(
-            "coreto.cli.teaching.simulate.save_failure", lambda report, folder, tell: folder / f"{report.seed}.json"
+            "coreto.cli.teaching.campaigns.save_failure", lambda report, folder, tell: folder / f"{report.seed}.json"
         )
 
     return ran
@@ -100,7 +100,7 @@ def test_campaign_continues_if_a_replay_file_cannot_be_written(ran, capsys, monk
         raise OSError("disk full")
 
     ran(BROKEN, SOUND)
-    monkeypatch.setattr("coreto.cli.teaching.simulate.save_failure", full)
+    monkeypatch.setattr("coreto.cli.teaching.campaigns.save_failure", full)
     assert simulate("--seeds", "0-1", *flags) == 1
     said = capsys.readouterr()
     assert "seed 1 cannot be written: disk full" in said.err
