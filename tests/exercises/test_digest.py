@@ -111,6 +111,27 @@ def test_exception_keeps_its_step_and_ends_with_its_own_line():
     assert digest.closing_lines(80)[0] == "mine.py:7: self.count /= 0"
 
 
+def test_line_is_shown_in_the_last_step_in_which_it_changed_something():
+    harmless_at_30 = '-= request["number"] == 25; self.report(count=0)'
+    source = edited(COUNTER, {"== 25:": "in (25, 30):", "-= 1": harmless_at_30})
+    assert FAULTY_STEP in Digest(explain(source)).text(80)
+
+
+def test_missed_goal_shows_the_final_state_of_nodes_that_the_check_did_not_cite():
+    text = Digest(explain(COUNTER)).text(80)
+    assert re.findall(r"Node (\d) at the end", text)[:3] == ["1", "2", "3"]
+
+
+@pytest.mark.usefixtures("simulate")
+def test_rare_lines_are_never_in_the_teachers_library():
+    Path("counting.py").write_text(COUNTER, "utf-8")
+    Path("task.py").write_text(edited(TASK, {"NAME =": "import counting\nNAME ="}), "utf-8")
+    Path("mine.py").write_text("import counting\nclass Mine(counting.Counter): pass\n", "utf-8")
+    with pytest.raises(AssertionError, match="This run is long") as caught:
+        assert_passes("mine.py", "task.py", seeds=0)
+    assert "Rare lines" not in str(caught.value)
+
+
 def test_short_failure_keeps_its_diagram():
     assert not needs_digest(explain(COUNTER, edited(TASK, {"range(60)": "range(22, 28)"})), 80)
 

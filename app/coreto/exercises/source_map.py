@@ -45,6 +45,7 @@ class HelperLine(int):
     label: str
     number: int
     code: str
+    is_library: bool
     main_label: str
     """The main file's name. After `util.py:3`, a bare number would read as another line of util.py."""
 
@@ -140,5 +141,6 @@ class SourceMap:
         line = HelperLine(file_number * _LINES_PER_FILE + number)
         line.path, line.number, line.code = helper.path, number, code_at(number, helper.source)
         line.label = name.replace(".", "/") + ("/__init__.py" if helper.is_package else ".py")
+        line.is_library = helper.is_library
         line.main_label = self.path.name
         return line

@@ -173,12 +173,14 @@ def notes(run: Run) -> list[str]:
 
 
 def brief_notes(run: Run, node: int) -> list[str]:
-    """Return the notes for a `digest`, the most important first. They give the final state of only one node."""
+    """Return the notes for a `digest`, the most important first. `node`'s final state comes before the others', which
+    matter too: a task's check may cite a request to one node, when it is another that got stuck."""
     loop = loop_of(run)
     return [
         _legend(run, loop),
         *_interruption_sentences(run),
         *_variable_sentences(run, None, {node}),
+        *_variable_sentences(run, None, nodes_in_focus(run) - {node}),
         *timer_sentences(run, node),
         *_repetition_sentences(run),
     ]

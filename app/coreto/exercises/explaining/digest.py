@@ -12,7 +12,7 @@ from coreto.exercises.explaining.counterexample import ToldStep, brief_notes
 from coreto.exercises.explaining.drawing import TEXT_WIDTH_MIN, draw_list, draw_story
 from coreto.exercises.explaining.explanation import Explanation, wrapped
 from coreto.exercises.explaining.ranking import last_uses, ranked
-from coreto.exercises.source_map import Location
+from coreto.exercises.source_map import HelperLine, Location
 from coreto.output.line_wrapping import wrap_text
 from coreto.texts import _
 from coreto.texts.user_text import excerpt
@@ -23,7 +23,7 @@ ROWS_MAX = 88
 """Four screens of 24 rows, less the commands that the caller adds."""
 STEP_ROWS_MIN = 36
 """The steps get this many rows even if the failure's sentence and its story are very long."""
-NOTE_ROWS_MAX = 10
+NOTE_ROWS_MAX = 14
 RARE_LINES_MAX = 3
 BARE_EXITS = ("return", "continue", "break")
 """Quoted alone, these lines tell the reader nothing."""
@@ -89,7 +89,8 @@ class Digest:
         by_step: dict[int, Location] = {}
         for use in self._uses:
             location = explanation.locate(use.line)
-            if location.code not in BARE_EXITS:
+            is_teachers = isinstance(use.line, HelperLine) and use.line.is_library
+            if location.code not in BARE_EXITS and not is_teachers:
                 by_step.setdefault(use.number, location)
         heading = _("Rare lines on the way to the failure (the cause may be elsewhere):")
         rows = ["", *wrap_text(heading, columns)] if by_step else []

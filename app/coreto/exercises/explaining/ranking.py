@@ -1,8 +1,9 @@
 """Ranks the steps of a failure that is too long to show in full (see `digest`).
 
 Most of a long run is routine, such as heartbeats and requests that succeed. A bug that needs such a run tends to be in
-code that rarely runs, or to act the last time that its line runs. So each line of the solution is represented by the
-last step that ran it, and the rarest lines come first. This is a guess: it knows nothing about the algorithm.
+code that rarely runs, or to act the last time that its line changes something. So each line of the solution is
+represented by the last step that ran it and changed a variable (or else simply the last), and the rarest lines come
+first. This is a guess: it knows nothing about the algorithm.
 """
 
 from __future__ import annotations
@@ -20,20 +21,22 @@ EVIDENCE_MAX = 3
 
 
 class LastUse(NamedTuple):
-    """A line of the solution, and the number of the last step that ran it."""
+    """A line of the solution, and the number of the step that represents it."""
 
     line: int
     number: int
 
 
 def last_uses(run: Run, steps: Sequence[ToldStep]) -> list[LastUse]:
-    """Return the last use of each line, rarest first. Of equally rare lines, the one that ran later comes first.
+    """Return one use of each line, rarest first. Ties go to a step that changed something, then to the later one.
 
     Only `steps` are counted, not the whole run, in which the lines of an endless loop would look like routine.
     """
     recorded_steps = relevant_steps(run)
     all_uses = [LastUse(line, step.number) for step in steps for line in recorded_steps[step.number - 1].lines]
     counts = Counter(use.line for use in all_uses)
+    changing_steps = {step.number for step in steps if step.changes}
+    all_uses.sort(key=lambda use: use.number in changing_steps)
     latest: dict[int, LastUse] = {}
     for use in reversed(all_uses):
         latest.setdefault(use.line, use)
