@@ -196,7 +196,7 @@ def test_hand_in_imports_its_own_files_and_the_library_but_nobody_elses(tmp_path
         ("gil", None),
     ]
     assert (rows[2]["line"], rows[2]["sentence"].split()[0], skipped) == (None, "util/ids.py:2:", [])
-    assert "answer.py is not part of this submission" in rows[4]["sentence"]
+    assert rows[4]["sentence"].startswith(f"{Path('class.zip/answer.py')} counts as another submission")
 
 
 @pytest.mark.parametrize("arguments", [["ana"], ["ana/lamport.py"], ["ana/*.py"], ["."]])

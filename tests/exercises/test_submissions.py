@@ -58,6 +58,15 @@ def test_only_the_part_that_is_due_gets_a_row(due, second):
     assert names(entries_of(files, due)) == [("ana", f"{due}.py"), ("bia", "lamport.py")]
 
 
+@pytest.mark.parametrize("neighbours", [{}, {"bia/berkeley.py": RIGHT.replace("lamport", "berkeley")}])
+def test_draft_of_an_earlier_part_is_neither_a_row_nor_a_classmate(neighbours):
+    second = subclass("lamport", 'exercise = "berkeley"')
+    files = {"ana/lamport.py": RIGHT, "ana/attempt.py": OLDER, "ana/berkeley.py": second}
+    (ana,) = (entry for entry in entries_of(files | neighbours, "berkeley") if entry.hand_in != "bia")
+    assert ana.file.name == Path("top/ana/berkeley.py")
+    assert helper_paths(ana.file, only_importable=True) == {Path("top/ana/lamport.py")}
+
+
 @pytest.mark.parametrize(
     ("main_file", "spare", "source"),
     [
@@ -148,3 +157,17 @@ def test_class_table_says_when_a_line_is_only_a_symptom(body, is_symptom, capsys
     write_files({**STUDENT, "util/ids.py": f"def new_id(): {body}"}, Path("ana"))
     assert simulate("ana") == 1
     assert ("the cause may be elsewhere" in capsys.readouterr().out) == is_symptom
+
+
+@pytest.mark.processes
+def test_project_that_is_taken_for_a_class_says_how_to_test_it(capsys):
+    write_files(TEACHER)
+    write_files({name.replace("second", "part2"): source for name, source in STUDENT.items()}, Path("ana"))
+    write_files({"draft.py": STUDENT["second.py"]}, Path("ana"))
+    assert simulate("ana") == 1
+    output = capsys.readouterr().out
+    assert f"{Path('ana/first.py')} counts as another submission" in output
+    assert "pass its main file" in output
+    assert "step by step" not in output
+    assert "Nobody passed" not in output
+    assert simulate("ana/part2.py") == 0

@@ -102,7 +102,8 @@ def only_submission(entries: list[Entry], rules: ProjectRules, our_files: OurFil
     if len(solutions) > 1:
         names = name_list([entry.name for entry in solutions])
         sentence = _(
-            "--gradescope takes one solution, but found {files}. For a class, use --junit or --csv.", files=names
+            "--gradescope takes one solution, but found several, including {files}. For a class, use --junit or --csv.",
+            files=names,
         )
         raise CommandError(sentence, USAGE)
     (chosen,) = solutions

@@ -41,8 +41,9 @@ def reader_of(own_files: Collection[ClassFile], class_names: Collection[Path] = 
         if path in helpers or path not in class_names:
             return helpers.get(path)
         problem = _(
-            "{file} is not part of this submission. Put each student's files in a folder or zip of their own.",
-            file=path.name,
+            "{file} counts as another submission. In a class, each student needs their own folder or zip. To test "
+            "one student's project, pass its main file.",
+            file=path,
         )
         return Helper(path, "", problem)
 
@@ -89,7 +90,16 @@ class ProjectRules(NamedTuple):
         named = list(filter(self.is_named_after_exercise, nodes))
         if len({file.name.parent for file in named}) > 1:
             return False
-        return len(nodes) == 1 or (bool(named) and all(_belongs_to(file, named) for file in nodes))
+        earlier_parts = self._earlier_parts(named)
+        others = [file for file in nodes if declared_exercise(file.source) not in earlier_parts]
+        return len(nodes) == 1 or (bool(named) and all(_belongs_to(file, named) for file in others))
+
+    def _earlier_parts(self, files: list[ClassFile]) -> set[str]:
+        """Return the exercises that these files' solutions to the assignment build on. Any further file for such an
+        exercise is just a draft."""
+        due_files = [file for file in files if self.due and declared_exercise(file.source) == self.due.name]
+        exercises = {declared_exercise(helper.source) for file in due_files for helper in file.helpers.values()}
+        return {exercise for exercise in exercises if exercise and not self._is_due(exercise)}
 
     def borrowed_solutions(self, solutions: list[ClassFile]) -> set[Path]:
         """Return the imported files that are a classmate's solution, and not a base class.
@@ -146,8 +156,11 @@ class ProjectRules(NamedTuple):
             return solutions
         due_name = self.due.name
         due_paths = {file.name for file in solutions if declared_exercise(file.source) == due_name}
+        earlier_parts = self._earlier_parts(solutions)
 
         def is_other_part(file: ClassFile) -> bool:
+            if declared_exercise(file.source) in earlier_parts:
+                return True
             # An unrelated `bia.py` keeps its row, because this folder may be a whole section of the class.
             is_named_part = _is_named_after(file, declared_exercise(file.source))
             return file.name not in due_paths and (is_named_part or bool(due_paths & helper_paths(file)))

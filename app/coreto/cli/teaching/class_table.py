@@ -165,6 +165,7 @@ def _cautions(verdicts: list[FileVerdict], assignment: Assignment) -> list[str]:
     if (seeds := assignment.seeds) != DEFAULT_SEEDS:
         lines.append(_("Seeds tested: {first} to {last}.", first=seeds[0], last=seeds[-1]))
     rules = Counter(verdict.failure.rule for verdict in verdicts if verdict.failure and verdict.result == "failed")
+    del rules["import"]  # the row names the missing file, and a correct solution would show nothing more
     most_fail_alike = max(rules.values(), default=0) > max(len(verdicts) / 2, 1)
     has_pass = any(verdict.failure is None for verdict in verdicts)
     if assignment.exercise_file and most_fail_alike and not has_pass:
@@ -240,8 +241,8 @@ def _lines(rows: list[Row], skipped_names: list[str], own: OwnExercise | None) -
     if counts[NO_SOLUTION]:
         summary += " " + _("Nothing to judge: {count}.", count=counts[NO_SOLUTION])
     lines = [*_table_lines(rows, own), "", summary]
-    if counts["failed"]:
-        lines.append(_("To see a failure step by step (unzip the submission first, if needed):"))
+    if any(row["result"] == "failed" and row["level"] for row in rows):
+        lines.append(_("To see a failed level step by step (unzip the submission first, if needed):"))
         lines.append("  " + simulate_command(_("FILE"), own))
     if skipped_names:
         lines += [
