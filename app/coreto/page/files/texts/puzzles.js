@@ -114,7 +114,7 @@ const pt = {
   written: { waiting: "espera …", confirmed: "✓", failed: "sem ✓" },
   moves: {
     deliver: "entregar",
-    drop: "perder",
+    drop: "descartar",
     cut: "✂ cortar",
     heal: "religar",
     crash: "derrubar",
