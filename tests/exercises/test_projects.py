@@ -59,6 +59,8 @@ def test_second_part_imports_the_first_a_package_and_the_library(capsys):
         ("", "if:", 3, "cannot parse this"),
         ("import time", "time.time()", 3, "self.now()"),
         ("", "open('x')", 3, "cannot use files"),
+        ("from first import Last", "pass", 1, "'Last' from 'first'"),
+        ("import links", "links.missing", 3, "module 'links' has no attribute"),
         ("import task", "pass", 1, "cannot use task"),
         ("from ... import x", "pass", 1, "cannot use"),
         ("seen = []", "seen.append(1)", 1, "share the variable seen"),

@@ -7,6 +7,7 @@ its main module (`__solution__.util`), so they never mix with a `util` that a te
 from __future__ import annotations
 
 import sys
+import traceback
 from collections.abc import Callable
 from types import ModuleType
 from typing import Any
@@ -98,3 +99,8 @@ class ModuleLoader:
                 del self._modules[name], sys.modules[module.__name__]
                 raise
         return module
+
+
+def error_text(error: BaseException, main_module: str) -> str:
+    """Return the last line of a traceback, with the modules named as in the user's imports."""
+    return traceback.format_exception_only(error)[-1].strip().replace(f"{main_module}.", "")

@@ -13,7 +13,6 @@ import inspect
 import linecache
 import random
 import sys
-import traceback
 import warnings
 from collections.abc import Callable
 from functools import partial
@@ -26,7 +25,7 @@ from coreto.exercises.source_map import Helper, code_at
 from coreto.exercises.student_code.chance import LazyRandom
 from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
-from coreto.exercises.student_code.module_loader import ModuleLoader
+from coreto.exercises.student_code.module_loader import ModuleLoader, error_text
 from coreto.exercises.student_code.monitor import Monitor
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
@@ -122,7 +121,7 @@ class Solution:
             if isinstance(error, TypeError) and str(error).startswith(f"Node.{action}() "):
                 sentence = _("Invalid arguments for {action}. Write the call as `{form}`.", action=action, form=form)
                 return Failure("exception", sentence, line=line)
-        text = excerpt(traceback.format_exception_only(error)[-1].strip(), ERROR_CHARACTERS_MAX)
+        text = excerpt(error_text(error, MODULE_NAME), ERROR_CHARACTERS_MAX)
         sentence = _("Your code raised {error}", error=text)
         if line is not None and isinstance(error, TypeError | RecursionError):
             sentence += self._name_clash_hint(line)

@@ -8,7 +8,6 @@ never counts against a student.
 from __future__ import annotations
 
 import re
-import traceback
 from collections.abc import Callable
 from dataclasses import FrozenInstanceError
 from pathlib import Path
@@ -22,6 +21,7 @@ from coreto.exercises.source_map import (
     locate,
 )
 from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.module_loader import error_text
 from coreto.exercises.trace import Failure, FailureError, Report
 from coreto.exercises.variables import describe
 from coreto.texts import _
@@ -113,7 +113,7 @@ class ExerciseFile(NamedTuple):
             return function(*arguments)
         except (Exception, SystemExit) as error:
             line = self.sources.line_of_error(error)
-            text = excerpt(traceback.format_exception_only(error)[-1].strip(), SENTENCE_CHARACTERS_MAX)
+            text = excerpt(error_text(error, MODULE_NAME), SENTENCE_CHARACTERS_MAX)
             if advice := _advice(error, report):
                 text = f"{text.rstrip('.')}. {advice}"
             if line is None:
