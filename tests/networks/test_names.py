@@ -116,5 +116,6 @@ def _lose_a_code(projector, bia):
     assert code not in covered
     bia.page.get_by_label("Code for this name").fill(code.upper())
     bia.tap("Join")
-    bia.is_in("@ prof")
+    bia.is_in("# geral")  # logging out forgot which conversation was open
+    bia.open("@prof")
     bia.sees(GRADE)
