@@ -95,7 +95,7 @@ def test_page_names_what_the_traffic_does_not_show(browser, tmp_path):
 
 @pytest.mark.parametrize(
     ("locale", "title", "words"),
-    [("en", "No messages seen", "does not show"), ("pt", "Nenhuma mensagem vista", "não mostra")],
+    [("en", "No messages seen", "does not show"), ("pt", "Nenhuma mensagem vista", "não dá para saber")],
 )
 def test_page_of_containers_that_send_nothing_gives_no_good_news(browser, tmp_path, locale, title, words):
     events = []
