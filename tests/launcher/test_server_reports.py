@@ -39,7 +39,7 @@ def test_promotion_message_gives_the_size_of_a_majority_and_the_command_to_leave
 def test_election_is_reported_to_the_winner_and_to_a_follower(life):
     life.on_status(status([*THREE, "s4"]), 0.0)
     assert "elected" in life.on_status(status([*THREE, "s4"], coordinator="s4", epoch=6), 1.0)[0]
-    assert "is following s1" in life.on_status(status([*THREE, "s4"], coordinator="s1", epoch=7), 2.0)[0]
+    assert "s4 follows s1" in life.on_status(status([*THREE, "s4"], coordinator="s1", epoch=7), 2.0)[0]
 
 
 def test_short_election_is_not_reported_as_a_problem(life):

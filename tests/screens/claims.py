@@ -113,7 +113,7 @@ def _broker_fails(truth, _subject=""):
     return bool(truth.coordinator) and (truth.is_stored is False or not truth.can_know)
 
 
-@claim("The chat works, but slowly")
+@claim("The chat works slowly")
 def _works_slowly(truth, _subject):
     return bool(truth.coordinator) and any(
         code in ("slow_disk", "delay", "reorder", "drop") for code, *_rest in truth.faults

@@ -37,7 +37,7 @@ def ranked_view(**told):
     [
         ({"coordinator": "s2", "handicaps": SLOW_S3}, f"s3 has a higher rank, but {REASON}", True),
         ({"handicaps": SLOW_S3}, f"s3 is still the coordinator, but {REASON}", True),
-        ({"handicaps": SLOW_S3}, "The chat works, but slowly.", True),
+        ({"handicaps": SLOW_S3}, "The chat works slowly.", True),
         ({"handicaps": {"s1": {"cause": "majority"}}}, "s1 is unfit: it cannot reach a majority.", True),
         (
             {"coordinator": "s2", "handover_delay": 20.0},

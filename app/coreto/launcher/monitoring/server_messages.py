@@ -223,13 +223,9 @@ class ServerMessages:
                     epoch=epoch,
                 )
             ]
+        # Scripts that start a lab wait for "follows" to know that the server has joined.
         return [
-            _(
-                "{name} is following {coordinator}, in epoch {epoch}.",
-                name=self._name,
-                coordinator=coordinator,
-                epoch=epoch,
-            )
+            _("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=coordinator, epoch=epoch)
         ]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:

@@ -20,7 +20,7 @@ def line_of(state: ClusterState) -> str:
     """Return one sentence that fits the page's header. The page's `texts/summary.js` has copies of some, for a moment
     that no check describes, as in a recording."""
     if state.works_slowly and not state.loses_publications:
-        return _("The chat works, but slowly.")
+        return _("The chat works slowly.")  # scripts look for these words in the verdict of `status --json`
     match state.writes:
         case "stored" if not state.loses_publications:
             return _describe_majority(state)
