@@ -18,6 +18,7 @@ import zmq
 from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
 from tests.support.costs import CostMeter, CostTable
+from tests.support.crash_guard import CrashGuard
 from tests.support.delays import SeededDelays
 from tests.support.engine import require_engine
 from tests.support.failures import FailurePrinter
@@ -70,6 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(CostMeter())
+    config.pluginmanager.register(CrashGuard(config))
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(CostTable(config.getoption("costs")))
     if stage := config.getoption("stage"):

@@ -176,6 +176,7 @@ def break_once(monkeypatch, name, error):
 
 
 @pytest.mark.parametrize("name", ["s1", "s3"])
+@pytest.mark.expects_crash("RuntimeError")
 def test_crashed_server_is_restarted_and_reported(monkeypatch, name):
     said: list[str] = []
     with running(plan("inproc", say=said.append)) as cluster, asker(cluster) as client:
@@ -189,6 +190,7 @@ def test_crashed_server_is_restarted_and_reported(monkeypatch, name):
     assert "is being restarted" in said[0]
 
 
+@pytest.mark.expects_crash("RuntimeError")
 def test_failed_restart_of_the_journals_port_is_repeated(monkeypatch):
     base = free_base_port()
     open_port = JoinedServers.open
@@ -247,6 +249,7 @@ def test_clocks_that_jump_together_are_not_corrected_although_rounds_never_pause
     assert [event for event in events if isinstance(event, ClockCorrected) and abs(event.seconds) > 60] == []
 
 
+@pytest.mark.expects_crash("RuntimeError")
 def test_server_that_crashes_repeatedly_stays_down(monkeypatch):
     said: list[str] = []
     turn = ServerRole.turn

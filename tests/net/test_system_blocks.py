@@ -53,6 +53,7 @@ def test_block_rule_is_named_with_the_command_that_deletes_it_when_others_are_in
 
 
 @pytest.mark.parametrize("state", [0, 1, 2])
+@pytest.mark.expects_crash("ImportError", "KeyError")
 def test_smart_app_control_is_named_only_while_it_is_on(registry, state):
     registry[system_blocks.APP_CONTROL_KEY] = {"VerifiedAndReputablePolicyState": state}
     error = explain(ImportError("DLL load failed while importing _zmq: Uma política bloqueou este arquivo."))

@@ -37,6 +37,7 @@ def test_closed_group_has_stopped_and_joined_its_threads():
     assert late == []
 
 
+@pytest.mark.expects_crash("ExceptionGroup")
 def test_owner_gets_the_path_of_a_record_with_every_cause_and_without_data(log):
     failures, secret = [], "a private message"
     with ThreadGroup(failures.append) as group:
@@ -47,6 +48,7 @@ def test_owner_gets_the_path_of_a_record_with_every_cause_and_without_data(log):
     assert secret not in saved
 
 
+@pytest.mark.expects_crash("ValueError")
 def test_log_keeps_two_files_of_limited_size(log, monkeypatch):
     monkeypatch.setattr(crash_log, "FILE_BYTES_MAX", 2000)
     for _ in range(50):
@@ -54,6 +56,7 @@ def test_log_keeps_two_files_of_limited_size(log, monkeypatch):
     assert [file.stat().st_size < 2100 for file in log.parent.iterdir()] == [True, True]
 
 
+@pytest.mark.expects_crash("ValueError")
 def test_log_that_cannot_be_written_is_not_offered(log):
     log.parent.touch()
     sentence = str(explain(ValueError()))
@@ -61,11 +64,13 @@ def test_log_that_cannot_be_written_is_not_offered(log):
     assert "could not be saved" in sentence
 
 
+@pytest.mark.expects_crash("PermissionError")
 def test_failure_that_the_system_caused_is_not_called_a_bug(log):
     failure = ThreadError("s1", PermissionError(13, "Permission denied", "notes"))
     assert "The system refused an operation (notes: Permission denied)" in str(failure)
 
 
+@pytest.mark.expects_crash("ValueError")
 def test_log_that_cannot_be_renamed_prints_no_traceback(log, monkeypatch, capsys):
     explain(ValueError())
     monkeypatch.setattr(crash_log, "FILE_BYTES_MAX", 1)
@@ -74,6 +79,7 @@ def test_log_that_cannot_be_renamed_prints_no_traceback(log, monkeypatch, capsys
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.expects_crash("SystemExit")
 def test_thread_that_raises_system_exit_is_reported_to_its_owner(log):
     failures = []
     with ThreadGroup(failures.append) as group:

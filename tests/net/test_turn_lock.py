@@ -116,6 +116,7 @@ def kill(worker):
 
 
 @pytest.mark.parametrize("disturb", [lambda worker: None, pause, crash, kill], ids=["idle", "pause", "crash", "kill"])
+@pytest.mark.expects_crash("RuntimeError")
 def test_worker_that_does_not_run_holds_no_turn(context, launch, endless_wait, disturb):
     lock = TurnLock()
     first, second = launch(Echo("first", context, lock)), launch(Echo("second", context, lock))

@@ -131,6 +131,7 @@ def test_error_during_startup_is_raised_by_start(context):
 
 
 @pytest.mark.parametrize("message", [b"fail", b"stop"])
+@pytest.mark.expects_crash("RuntimeError")
 def test_worker_reports_its_end_and_any_error_that_caused_it(context, launch, message):
     ended: queue.Queue[tuple[str, str, str]] = queue.Queue()
     worker = Recorder(context)
@@ -142,6 +143,7 @@ def test_worker_reports_its_end_and_any_error_that_caused_it(context, launch, me
     assert worker.join()
 
 
+@pytest.mark.expects_crash("RuntimeError")
 def test_failed_worker_closes_its_sockets(context, recorder):
     failures = []
     recorder.on_failure = failures.append
@@ -210,6 +212,7 @@ def test_worker_stops_if_stop_is_called_before_its_thread_runs(monkeypatch, cont
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+@pytest.mark.expects_crash("RuntimeError")
 def test_error_while_closing_is_reported(context, launch):
     class Clumsy(Recorder):
         def close(self):

@@ -25,6 +25,7 @@ class Reader(Worker):
 
 
 @pytest.mark.parametrize("task", ["_stay_connected", "_monitor_stream"])
+@pytest.mark.expects_crash("ZeroDivisionError")
 def test_unexpected_error_in_a_task_ends_the_server(context, monkeypatch, task):
     async def fail(*_arguments):
         raise ZeroDivisionError

@@ -3,6 +3,7 @@
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.support.crashes import watch_pages
 from tests.support.tools import find, missing, require
 
 AXE = Path(__file__).parents[2] / "node_modules/axe-core/axe.min.js"
@@ -23,6 +24,7 @@ def chromium():
     expect.set_options(timeout=WAIT_MS)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=program, args=OFFLINE)
+        watch_pages(browser)
         try:
             yield browser
         finally:

@@ -11,7 +11,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from coreto.net.moved_program import MovedError, has_moved
@@ -19,6 +19,8 @@ from coreto.net.system_blocks import app_control_advice_for
 from coreto.texts import ExplainedError, _
 
 LOGGER = "coreto.crash"
+WATCHER_VARIABLE = "TEST_CRASH_FILE"
+"""Set only by tests and benchmarks, to a file that gets a copy of each record. Child processes inherit it."""
 FILE_BYTES_MAX = 500_000
 """A file of this size is renamed, and replaces the one that was renamed before."""
 FRAMES_MAX = 60
@@ -78,6 +80,7 @@ def log_crash(error: BaseException) -> str:
         import logging  # loading it would slow down every start
 
         record = "\n".join([f"thread {threading.current_thread().name}; {_versions()}", *_tracebacks(error)])
+        report_to_watcher(type(error).__name__, record)
         if _find_file is None:
             logging.getLogger(LOGGER).error(record)
             return ""
@@ -86,6 +89,16 @@ def log_crash(error: BaseException) -> str:
     except OSError as problem:
         return _("The details could not be saved ({reason}).", reason=problem.strerror or problem)
     return _("Details: {file}", file=file)
+
+
+def report_to_watcher(error_type: str, record: str) -> None:
+    """Tell the test or benchmark that runs this process, if there is one, about a crash."""
+    if file := os.environ.get(WATCHER_VARIABLE):
+        import json
+
+        line = json.dumps({"type": error_type, "traceback": f"process {os.getpid()}, {record}"}) + "\n"
+        with suppress(OSError), Path(file).open("ab", buffering=0) as watcher:
+            watcher.write(line.encode())
 
 
 def _log_to(file: Path, text: str) -> None:

@@ -30,7 +30,11 @@ from tests.support.program import END_SECONDS
 from tests.support.waiting import wait_until
 from tests.support.windowed import Windowed
 
-pytestmark = [pytest.mark.processes, pytest.mark.skipif(os.name != "posix", reason="Windows has no pseudo-terminals")]
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.expects_crash("PlantedError"),
+    pytest.mark.skipif(os.name != "posix", reason="Windows has no pseudo-terminals"),
+]
 
 OPEN = ("--listen", "0.0.0.0", "--advertise", "127.0.0.1")
 PROVOKE_SECONDS = 0.3

@@ -238,6 +238,7 @@ def test_event_matches_a_pattern_only_if_all_given_fields_are_equal():
     assert not matches_event({"event": "announced", "name": "s1"}, event)
 
 
+@pytest.mark.expects_crash("KeyError")
 def test_crash_of_a_reading_client_makes_the_verdict_unknown(monkeypatch, soon):
     def crash(_reader):
         raise KeyError("messages")

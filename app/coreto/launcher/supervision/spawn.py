@@ -20,6 +20,7 @@ from typing import IO, Any, NamedTuple
 import msgspec
 
 from coreto.net import cancellation
+from coreto.net.crash_log import log_crash
 from coreto.net.moved_program import require_unmoved
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
@@ -29,6 +30,12 @@ STOP_SECONDS = 5.0
 SUSPEND_SECONDS = 2.0
 """Maximum wait until the system has suspended a process."""
 SUSPEND_POLL_SECONDS = 0.002
+CRASH_SIGNALS = (signal.SIGABRT, signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
+"""A process that dies of one of these, as after a failed libzmq assertion, can't log the crash itself."""
+
+
+class ChildAbortedError(Exception):
+    """Stands for a child that died of one of the `CRASH_SIGNALS`, in the crash log."""
 
 
 class Finished(NamedTuple):
@@ -100,6 +107,7 @@ class ChildProcess:
         with self._output:
             yield from self._output
         self._process.wait()
+        self._log_if_aborted()
 
     def finish(self, seconds: float) -> Finished | None:
         """Wait for the child to exit, without sending it any input. If it takes longer than `seconds`, kill it and
@@ -152,6 +160,11 @@ class ChildProcess:
         self.end_input()
         self.wait(seconds)
         self._output.close()
+        self._log_if_aborted()
+
+    def _log_if_aborted(self) -> None:
+        if -self._process.returncode in CRASH_SIGNALS:
+            log_crash(ChildAbortedError())
 
     @property
     def has_failed(self) -> bool:

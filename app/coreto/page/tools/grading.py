@@ -13,6 +13,7 @@ from typing import Annotated
 import msgspec
 from aiohttp import web
 
+from coreto.net.crash_log import explain
 from coreto.net.own_address import LOOPBACK
 from coreto.page.hosting.process_pipes import listen
 from coreto.page.tools import grading_views as views
@@ -126,10 +127,7 @@ def serve_grading(
     """Serve until `must_stop` or a `KeyboardInterrupt`. `on_ready` gets the address with its key."""
     keys = Keys()
     gate = RequestFilter(
-        keys,
-        own_addresses=(),
-        allowed_names=(),
-        report_error=lambda error: report_error(_("The check failed: {reason}", reason=repr(error))),
+        keys, own_addresses=(), allowed_names=(), report_error=lambda error: report_error(str(explain(error)))
     )
 
     @web.middleware

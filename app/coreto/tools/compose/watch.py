@@ -25,6 +25,7 @@ from datetime import datetime
 from functools import partial
 from typing import IO, Any, Literal, Protocol
 
+from coreto.net.crash_log import explain
 from coreto.texts import _
 from coreto.tools.compose import helper_image
 from coreto.tools.compose.builds import read_line
@@ -175,6 +176,7 @@ class ProjectWatch:
                 self._observer.finish()
         except Exception as error:  # of any kind: unreported, it would just leave the page frozen
             self._finished.set()
+            explain(error)  # logs an unexpected one
             self._on_lost(str(error) if isinstance(error, ComposeError) else repr(error))
 
     def _deliver_waiting(self) -> None:

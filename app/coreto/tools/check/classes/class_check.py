@@ -25,6 +25,7 @@ from typing import get_args
 import msgspec
 
 from coreto import __version__
+from coreto.net.crash_log import explain
 from coreto.texts import _
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.classes import decisions
@@ -212,6 +213,7 @@ class ClassCheck:
         except StoppedError:
             raise
         except Exception as error:
+            explain(error)  # logs an unexpected one
             return GroupResults(hand_in.name, notes=(_("The check failed: {reason}", reason=repr(error)),))
         return group
 
