@@ -1,5 +1,8 @@
 """Reads wait for their turn, behind consensus and writes (replication.md §8)."""
 
+import random
+from operator import itemgetter
+
 import pytest
 
 from coreto.core.server import read_queue
@@ -73,6 +76,19 @@ def test_flood_neither_delays_nor_displaces_another_reader(town, monkeypatch, fl
     send(town, *[(sender, HISTORY) for sender in flood], modest)
     assert [data.get("code") for _sender, data in replies(town)].count("overloaded") == 31
     assert "lab/ana" in served(town, turns=1)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_pipelined_reads_of_each_connection_are_answered_in_order(town, seed):
+    reads = {"history": HISTORY, **{service: request(service, user="ana") for service in ("users", "places")}}
+    choice = random.Random(seed).choice
+    sent = [(choice(["lab/ana", "lab/bia", "home/caio"]), choice(list(reads))) for _ in range(60)]
+    for start in range(0, len(sent), 6):
+        send(town, *[(sender, reads[service]) for sender, service in sent[start : start + 6]])
+    town.wait(0.06, step=0.001)
+    answered = [(reply.route[0].decode(), read_reply(reply.body)[0]) for reply in town.replies]
+    by_sender = itemgetter(0)
+    assert sorted(answered, key=by_sender) == sorted(sent, key=by_sender)
 
 
 def test_read_that_has_waited_too_long_is_refused_without_being_computed(town):

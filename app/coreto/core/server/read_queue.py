@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import inf
 
+import msgspec
+
 from coreto.core.chat.work import REQUEST_COST, WorkMeter
 from coreto.core.server.fair_queue import FairQueue, Path
 from coreto.core.server.pending_request import PendingRequest
@@ -30,12 +32,19 @@ SLOW_DISK_SLICE_MAX = 0.05
 PAUSE_SECONDS_MAX = 0.1
 
 
+class _Sender(msgspec.Struct):
+    path: Path
+    queued_count: int = 0
+
+
 class ReadQueue:
     """Queues the reads that the server is up to date enough to answer, and releases a few in each loop iteration."""
 
     def __init__(self, work: WorkMeter) -> None:
         self._work = work
         self._queue: FairQueue[PendingRequest] = FairQueue()
+        self._senders: dict[tuple[str, int], _Sender] = {}
+        """The connections that have reads in the queue, by their computer and number."""
         self._seconds_left = SLICE_SECONDS_MIN
         """What remains of this turn's slice; negative after an overrun."""
         self._paused_until = -inf
@@ -46,11 +55,24 @@ class ReadQueue:
 
     def add(self, request: PendingRequest) -> PendingRequest | None:
         """Queue a read. If that overfills the queue, return the read to refuse: one from the busiest sender."""
-        self._queue.add(_path_of(request), request)
-        return self._queue.evict() if self._queue.size > READS_MAX else None
+        # A read joins the earlier ones of its connection, whatever their service, so that it can't overtake them.
+        sender = self._senders.setdefault(_connection_of(request), _Sender(_path_of(request)))
+        sender.queued_count += 1
+        self._queue.add(sender.path, request)
+        return self._uncount(self._queue.evict()) if self._queue.size > READS_MAX else None
 
     def remove(self, request: PendingRequest) -> None:
-        self._queue.remove(_path_of(request), request)
+        self._queue.remove(self._senders[_connection_of(request)].path, request)
+        self._uncount(request)
+
+    def _uncount(self, request: PendingRequest) -> PendingRequest:
+        """Record that a read has left the queue, and return it."""
+        connection = _connection_of(request)
+        sender = self._senders[connection]
+        sender.queued_count -= 1
+        if not sender.queued_count:
+            del self._senders[connection]
+        return request
 
     def begin_turn(self, now: float, gap: float, sync_seconds: float) -> None:
         """Start a new slice. `gap`: the time since the previous turn began. `sync_seconds`: a typical sync."""
@@ -74,7 +96,7 @@ class ReadQueue:
         while self._queue.size and self._seconds_left > 0:
             work_before = self._work.seconds
             self._work.is_hurried = self._queue.size > 1
-            yield self._queue.pop()
+            yield self._uncount(self._queue.pop())
             cost = REQUEST_COST + self._work.seconds - work_before
             self._seconds_left -= cost
             self.seconds_spent += cost
@@ -84,6 +106,10 @@ class ReadQueue:
         if not self._queue.size:
             return inf
         return self._paused_until if has_writes else -inf
+
+
+def _connection_of(request: PendingRequest) -> tuple[str, int]:
+    return request.incoming.source, request.incoming.connection
 
 
 def _path_of(request: PendingRequest) -> Path:
