@@ -13,6 +13,7 @@ from coreto.core.clocks.clock_follower import ClockFollower
 from coreto.core.consensus.joining import Joiner
 from coreto.core.server import write_admission
 from coreto.core.server.node import Node
+from coreto.core.server.pending_protections import PendingProtections
 from coreto.simulator.removed_rules import instead, replace
 
 OF_NAMES = (
@@ -66,7 +67,7 @@ replace("no read before the start is known", dispatch, "_is_session_read", lambd
 replace("who lives knows where to join", Joiner, "on_list", lambda self, rows: None)
 replace("who moved says where it is", Node, "change_address", lambda self, address: None)
 replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, message, now: None)
-replace("protecting a name is a decision", write_admission, "DECISION_KINDS", {"moderate"})
+replace("protecting a name is a decision", PendingProtections, "conflicts_with", lambda self, incoming: False)
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
 replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
 replace("an earlier code takes the name back", Owners, "_find_displaced_owner", lambda self, user, code_hash: None)

@@ -311,7 +311,7 @@ class Write(msgspec.Struct, frozen=True, kw_only=True):
     published: Literal["message", "channel_change", "no"]
     """What subscribers receive. A "message" is also in the history and the search, so `Chat` must store it as one."""
     changes_rights: bool
-    """Whether it changes who may write. Later writes wait until it is applied (`core.server.teacher_decisions`)."""
+    """Whether it changes who may write. Later writes wait until it is applied (`core.server.write_admission`)."""
 
 
 class Read(msgspec.Struct, frozen=True, kw_only=True):

@@ -25,6 +25,7 @@ guessed.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from hmac import compare_digest
 from typing import NamedTuple
 
@@ -159,12 +160,20 @@ class Owners:
             raise RefusalError("name_freed", user=user)
 
     def _check_name_limits(self, source: str) -> None:
+        if refusal := self.limit_refusal(source):
+            raise refusal
+
+    def limit_refusal(self, source: str, pending_machines: Sequence[str] = ()) -> RefusalError | None:
+        """Return the error if this computer may not protect another name. `pending_machines` has the computer of each
+        new owner that the table doesn't show yet."""
         if source == TEACHER:
-            return
-        if len(self._owners) >= NAMES_MAX:
-            raise RefusalError("names_full", limit=NAMES_MAX)
-        if source and sum(owner.machine == source for owner in self._owners.values()) >= NAMES_PER_MACHINE:
-            raise RefusalError("names_many", limit=NAMES_PER_MACHINE)
+            return None
+        machines = [*(owner.machine for owner in self._owners.values()), *pending_machines]
+        if len(machines) >= NAMES_MAX:
+            return RefusalError("names_full", limit=NAMES_MAX)
+        if source and machines.count(source) >= NAMES_PER_MACHINE:
+            return RefusalError("names_many", limit=NAMES_PER_MACHINE)
+        return None
 
     # Applying the log.
 

@@ -370,7 +370,7 @@ class RequestTable:
             if request.number in self._pending:
                 self._give_up(request, "no_coordinator")
         self._to_propose = []
-        self._admission.on_queue_emptied()
+        self._admission.on_role_lost()
         for request in self._proposed.values():
             if request.number in self._pending:
                 self._fail(request, "unknown")

@@ -1,10 +1,12 @@
 """Makes new writes wait until the coordinator has applied all of the teacher's decisions (replication.md §7, J1).
 
-A *decision* is a log entry that changes who may write: the teacher mutes a user, for example, or a user protects a
-name. The coordinator checks a new write against its tables, and then appends it to the log. Suppose that entry 8 mutes
-Ana, but only 7 entries are applied: her message would pass the check, and become entry 9. So writes wait for the
-decisions that this coordinator has accepted itself, and for those in the log that it inherited from earlier
-coordinators. Without such decisions nothing waits, and an election takes no longer.
+A *decision* is a log entry that changes who may write: the teacher mutes a user, for example. The coordinator checks a
+new write against its tables, and then appends it to the log. Suppose that entry 8 mutes Ana, but only 7 entries are
+applied: Ana's message would pass the check, and become entry 9. So writes wait for the decisions that this coordinator
+has accepted itself, and for those in the log that it inherited from earlier coordinators. Without such decisions
+nothing waits, and an election takes no longer.
+
+An inherited `protect` counts as a decision too. Our own hold up fewer writes (see `pending_protections`).
 """
 
 from __future__ import annotations

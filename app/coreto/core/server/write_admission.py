@@ -18,11 +18,12 @@ from coreto.core.chat.moderation import Moderation
 from coreto.core.chat.receiver_warning import warn_about_receiver
 from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import SharedLog
+from coreto.core.server.pending_protections import PendingProtections
 from coreto.core.server.pending_request import PendingRequest
 from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
-from coreto.wire.log import Command, RequestKey
+from coreto.wire.log import Command, MarkedCommand, RequestKey
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, WRITE_DEFINITIONS, DirectText
+from coreto.wire.services import TEACHER, WRITE_DEFINITIONS, DirectText, Incoming, Protect
 
 
 class WriteAdmission:
@@ -42,6 +43,7 @@ class WriteAdmission:
         self._admitted_writes = admitted_writes
         self._moderation = Moderation(chat.tables)
         self._decisions = TeacherDecisions(consensus, log, chat)
+        self._protections = PendingProtections(chat)
 
     def admit(self, request: PendingRequest, now: float) -> bool:
         """Return True if the write may be proposed, and False if it must wait. Raise `RefusalError` to refuse it."""
@@ -49,26 +51,43 @@ class WriteAdmission:
         if WRITE_DEFINITIONS[incoming.service].moderation == "teacher_only":
             if incoming.source != TEACHER:
                 raise RefusalError("teacher_only")
-        elif not self._decisions.are_applied() or not self._check_rules(request, now):
+        elif self._must_wait(incoming) or not self._check_rules(request, now):
             return False
-        if incoming.service in DECISION_KINDS:
+        if isinstance(incoming.request, Protect):
+            self._protections.add(incoming.request.user, incoming.source)
+        elif incoming.service in DECISION_KINDS:
             self._decisions.has_queued_decision = True
         return True
 
     def on_queue_emptied(self) -> None:
         """Record that no admitted write waits to be proposed."""
         self._decisions.has_queued_decision = False
+        self._protections.forget_unproposed()
+
+    def on_role_lost(self) -> None:
+        """Record that we are not the coordinator. Our entries may be replaced; if not, we may inherit them later."""
+        self.on_queue_emptied()
+        self._protections.clear()
 
     def on_proposed(self, first_index: int, commands: Sequence[Command]) -> None:
         """Record the decisions among these commands, which enter the log from `first_index` on."""
         for index, command in enumerate(commands, first_index):
-            if command.kind in DECISION_KINDS:
+            if command.kind not in DECISION_KINDS:
+                continue
+            if command.kind == "protect":
+                assert isinstance(command, MarkedCommand)
+                self._protections.add(command.user, command.machine, index)
+            else:
                 self._decisions.on_proposed(index)
+
+    def _must_wait(self, incoming: Incoming) -> bool:
+        """Whether an entry that is not applied yet may change the result of `_check_rules`."""
+        return not self._decisions.are_applied() or self._protections.conflicts_with(incoming)
 
     def _check_rules(self, request: PendingRequest, now: float) -> bool:
         """Return True if the write may be proposed, and False if it looks forbidden but cannot be refused yet.
 
-        Raise `RefusalError` if it is certainly forbidden. All decisions must be applied.
+        Raise `RefusalError` if it is certainly forbidden. `_must_wait` must be false.
         """
         incoming = request.incoming
         try:
