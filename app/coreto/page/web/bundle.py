@@ -1,7 +1,7 @@
 """Bundles a page's modules into one script, and its style sheets into one style sheet.
 
 A browser needs most of a second to load a hundred small modules, even from localhost, and a phone on a classroom
-network needs much longer. Bundling them takes milliseconds, so it is done for each request, and there is no build step.
+network needs much longer. The web server bundles them at the first request, so there is no build step.
 
 Each module becomes a function that returns its exports:
 

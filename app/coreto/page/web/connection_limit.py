@@ -1,15 +1,17 @@
 """Limits the connections to the web server.
 
-aiohttp has no such limit. So each new connection first goes to a `_NewConnection`, which asks
-`ConnectionLimiter.admit`; only then is it handed to aiohttp's own protocol object.
+aiohttp has no such limit. So each connection goes to a `_Connection`, which asks `ConnectionLimiter.admit`, and only
+then passes its input on to aiohttp's own protocol object, the *handler*.
 
 A browser keeps up to six connections open in case it needs them again. At a limit, such an *idle* connection is closed
-to make room, so a class needs little more than one connection for each student.
+to make room, so a class needs little more than one connection for each student. A connection that is waiting for
+us is never idle, even if we are too busy to have read its request.
 """
 
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, cast
@@ -25,6 +27,8 @@ LOCAL_CONNECTIONS_RESERVED = 20
 """Connections that only this computer may use."""
 HEAD_SECONDS = 10.0
 """A connection that has not sent a whole request head after this many seconds is closed."""
+HEAD_STEPS = 10
+"""That time is counted in steps, so that a stall of this process, in which it reads nothing, counts as one step."""
 SERVICE_UNAVAILABLE = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 
@@ -36,18 +40,26 @@ class ConnectionLimiter:
         self._unused: set[asyncio.BaseProtocol] = set()
         """Connections that have not sent a request yet."""
         self._busy: set[asyncio.BaseProtocol] = set()
-        """Connections with a request in progress."""
+        """Connections that have sent all or part of a request, and have no complete reply yet."""
 
     def create_protocol(self) -> asyncio.Protocol:
         """Create the asyncio protocol object for a new connection."""
-        return _NewConnection(self)
+        return _Connection(self)
 
     def mark_used(self, connection: asyncio.BaseProtocol) -> None:
         """Record that a connection has sent the headers of a request."""
         self._unused.discard(connection)
 
+    def mark_busy(self, connection: asyncio.BaseProtocol) -> None:
+        self._busy.add(connection)
+
+    def forget(self, connection: asyncio.BaseProtocol) -> None:
+        self._unused.discard(connection)
+        self._busy.discard(connection)
+
     @contextmanager
     def serving(self, connection: asyncio.BaseProtocol) -> Iterator[None]:
+        """Keep a connection open during this block, which must also write the reply."""
         self.mark_used(connection)
         self._busy.add(connection)
         try:
@@ -55,18 +67,18 @@ class ConnectionLimiter:
         finally:
             self._busy.discard(connection)
 
-    def admit(self, transport: asyncio.Transport) -> None:
-        """Pass a connection to the HTTP server, or close it if it exceeds the limits."""
+    def admit(self, transport: asyncio.Transport) -> asyncio.Protocol | None:
+        """Return the handler for a new connection, or close the connection if it exceeds the limits."""
         rivals = self._rivals_of(transport)
         if rivals and not self._close_one_idle(rivals):
             transport.write(SERVICE_UNAVAILABLE)
             transport.close()
-            return
+            return None
         handler = self._server()
-        transport.set_protocol(handler)
         handler.connection_made(transport)
         self._unused.add(handler)
-        asyncio.get_running_loop().call_later(HEAD_SECONDS, self._abort_if_unused, handler, transport)
+        self._abort_if_unused(handler, transport, HEAD_STEPS)
+        return handler
 
     def _rivals_of(self, transport: asyncio.Transport) -> dict[asyncio.BaseProtocol, asyncio.Transport]:
         """Return the connections that fill a limit which applies to a new one, or nothing if there is room."""
@@ -85,23 +97,57 @@ class ConnectionLimiter:
 
     def _close_one_idle(self, connections: dict[asyncio.BaseProtocol, asyncio.Transport]) -> bool:
         for handler, transport in connections.items():
-            if handler not in self._busy and handler not in self._unused and not transport.get_write_buffer_size():
+            is_waiting = handler in self._busy or handler in self._unused or transport.get_write_buffer_size()
+            if not is_waiting and not _has_unread_input(transport):
                 transport.close()
                 return True
         return False
 
-    def _abort_if_unused(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport) -> None:
-        if handler in self._unused:
-            self._unused.discard(handler)
+    def _abort_if_unused(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport, steps_left: int) -> None:
+        if handler not in self._unused:
+            return
+        if steps_left:
+            loop = asyncio.get_running_loop()
+            loop.call_later(HEAD_SECONDS / HEAD_STEPS, self._abort_if_unused, handler, transport, steps_left - 1)
+        else:
             transport.abort()
 
 
-class _NewConnection(asyncio.Protocol):
-    def __init__(self, connections: ConnectionLimiter) -> None:
-        self._connections = connections
+class _Connection(asyncio.Protocol):
+    """Tells the limiter about input as soon as it arrives; aiohttp starts on a request only in a later iteration."""
+
+    def __init__(self, limiter: ConnectionLimiter) -> None:
+        self._limiter = limiter
+        self._handler = asyncio.Protocol()
+        """Does nothing, unless the connection is admitted."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._connections.admit(cast(asyncio.Transport, transport))
+        self._handler = self._limiter.admit(cast(asyncio.Transport, transport)) or self._handler
+
+    def data_received(self, data: bytes) -> None:
+        self._limiter.mark_busy(self._handler)
+        self._handler.data_received(data)
+
+    def eof_received(self) -> bool | None:
+        return self._handler.eof_received()
+
+    def pause_writing(self) -> None:
+        self._handler.pause_writing()
+
+    def resume_writing(self) -> None:
+        self._handler.resume_writing()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._limiter.forget(self._handler)
+        self._handler.connection_lost(error)
+
+
+def _has_unread_input(transport: asyncio.Transport) -> bool:
+    try:
+        with transport.get_extra_info("socket").dup() as connection:  # asyncio's wrapper has no `recv`
+            return bool(connection.recv(1, socket.MSG_PEEK))
+    except OSError:  # usually because there is nothing to read
+        return False
 
 
 def is_local(transport: asyncio.BaseTransport | None) -> bool:

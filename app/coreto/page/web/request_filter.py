@@ -98,7 +98,7 @@ class RequestFilter:
             if answer.location:
                 response.headers["Location"] = answer.location
             if not is_local(request.transport):  # on this machine compressing takes longer than sending
-                response.enable_compression()
+                _compress(request, response, answer.gzipped)
             return response
 
         return handle
@@ -120,6 +120,14 @@ class RequestFilter:
             raise StatusError(400) from None
         parameters = {**request.query, **request.match_info}
         return RouteCall(access_level, request.remote or "", parameters, body, request.headers.get(TAB_HEADER, ""))
+
+
+def _compress(request: web.Request, response: web.Response, gzipped: bytes) -> None:
+    if gzipped and "gzip" in request.headers.get("Accept-Encoding", "").lower():
+        response.body = gzipped
+        response.headers["Content-Encoding"] = "gzip"
+    else:
+        response.enable_compression()
 
 
 def host_name_in(address: str) -> str:

@@ -33,6 +33,8 @@ class Content(NamedTuple):
     status: int = 200
     location: str = ""
     """Where a redirection leads."""
+    gzipped: bytes = b""
+    """The compressed body, if it has been prepared."""
 
 
 class RouteCall(msgspec.Struct, frozen=True):

@@ -15,6 +15,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -23,7 +24,7 @@ import msgspec
 from coreto.net.crash_log import log_crash
 from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, has_address, is_address
 from coreto.net.threads import ThreadGroup
-from coreto.page.hosting.process_pipes import listen
+from coreto.page.hosting.process_pipes import CONNECTIONS_MAX, listen
 from coreto.page.timeline.feed import Feed
 from coreto.page.timeline.frames import FRAME_SECONDS
 from coreto.page.web.access_keys import AccessLevel, Keys
@@ -228,7 +229,12 @@ class PageServer:
         @web.middleware
         async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
             with self._connections.serving(request.protocol):
-                return await self._request_filter.guard(request, handler)
+                response = await self._request_filter.guard(request, handler)
+                # aiohttp would do this after we return, and compressing a large reply takes a while.
+                with suppress(ConnectionError):
+                    await response.prepare(request)
+                    await response.write_eof()
+                return response
 
         app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guard])
         app.router.add_get("/live", self._stream)
@@ -278,7 +284,11 @@ class PageServer:
     async def _listen(self, listener: socket.socket) -> None:
         """Accept connections on a socket. The socket stays open if the server stops after an error."""
         loop = asyncio.get_running_loop()
-        self._asyncio_servers.append(await loop.create_server(self._connections.create_protocol, sock=listener.dup()))
+        # asyncio calls `listen` again, by default with a backlog of 100.
+        server = await loop.create_server(
+            self._connections.create_protocol, sock=listener.dup(), backlog=CONNECTIONS_MAX
+        )
+        self._asyncio_servers.append(server)
 
     async def _send_frames(self) -> None:
         while not self._stop.is_set():

@@ -6,6 +6,7 @@ A scenario runs on its own cluster, with a separate `Feed`.
 from __future__ import annotations
 
 import asyncio
+import gzip
 import math
 from collections.abc import Iterator
 from pathlib import Path
@@ -40,6 +41,8 @@ class ViewRoutes(ServerPart):
         self._folder = folder
         self._is_live = is_live
         self._scripts = ProtocolScripts()
+        self._files: dict[str, Content] = {}
+        """Each file is built and compressed once: a whole class loads the page at the same moment."""
         self._stopping: set[asyncio.Future[None]] = set()
         """The scenarios that are still being stopped, each in a thread."""
         self.scenario: scenarios.ScenarioProcess | None = None
@@ -53,9 +56,9 @@ class ViewRoutes(ServerPart):
         self._feed = feed
 
     def routes(self) -> Iterator[Route]:
-        yield Route("GET", "/", None, lambda _call: _file("index.html"))
-        yield Route("GET", "/phone", None, lambda _call: _file("phone.html"))
-        yield Route("GET", "/files/{name:.+}", None, lambda call: _file(call.names["name"]))
+        yield Route("GET", "/", None, lambda _call: self._file("index.html"))
+        yield Route("GET", "/phone", None, lambda _call: self._file("phone.html"))
+        yield Route("GET", "/files/{name:.+}", None, lambda call: self._file(call.names["name"]))
         yield Route("GET", "/drawing/{kind}", "watch", self._drawing)
         yield Route("GET", "/guide", "watch", self._guide)
         yield Route("GET", "/guide/{lang}/{name}", None, _chapter)
@@ -66,6 +69,11 @@ class ViewRoutes(ServerPart):
         if self.scenario is not None:
             self.scenario.stop()
         self._scripts.close()
+
+    async def _file(self, name: str) -> Answer:
+        if name not in self._files:
+            self._files[name] = _build_file(name)
+        return self._files[name]
 
     async def _drawing(self, call: RouteCall) -> Answer:
         kind = next((kind for kind in KINDS if kind == call.names["kind"]), None)
@@ -116,12 +124,14 @@ class ViewRoutes(ServerPart):
         return {}
 
 
-async def _file(name: str) -> Answer:
+def _build_file(name: str) -> Content:
     file = read_file(name)
     if file is None:
         raise StatusError(404)
     body, media_type = file
-    return Content(bundle(name).encode() if name in BUNDLED_FILES else body, media_type)
+    if name in BUNDLED_FILES:
+        body = bundle(name).encode()
+    return Content(body, media_type, gzipped=gzip.compress(body))
 
 
 async def _chapter(call: RouteCall) -> Answer:
