@@ -24,14 +24,14 @@ async function enteredPhone(answers) {
   return { talk, paths, failure };
 }
 
-/** Post over a link that has been silent for `silentMs`. Return a growing list with each attempt's `reject`. */
+/** Post over a link that has been silent for `silentMs`. Return a growing list of the attempts. */
 async function postUnanswered(path, silentMs) {
   const attempts = [];
   const stream = new ReadableStream({ start: (source) => source.enqueue(Buffer.from('{"alive":true}\n')) });
   globalThis.fetch = async (wanted, { signal }) => {
     if (wanted === "live") return { ok: true, body: stream };
-    return new Promise((_resolve, reject) => {
-      attempts.push(reject);
+    return new Promise((resolve, reject) => {
+      attempts.push({ resolve, reject, signal });
       signal.addEventListener("abort", reject);
     });
   };
@@ -40,7 +40,7 @@ async function postUnanswered(path, silentMs) {
   link.open();
   await settle();
   timers = [];
-  link.post(path, {});
+  attempts.answer = link.post(path, {});
   Date.now = () => silentMs;
   return attempts;
 }
@@ -78,9 +78,20 @@ const CASES = {
       timers.at(-1).run();
       await settle();
     }
-    attempts.at(-1)(new Error("connection reset"));
+    attempts[0].reject(new Error("connection reset"));
     await settle();
     return timers.at(-1).ms;
+  },
+
+  /** Let a long silence pass, and then answer the attempt at this position. */
+  async silence(answered) {
+    const attempts = await postUnanswered("chat/send", 5000);
+    for (let count = 0; count < 4; count += 1) timers.at(-1).run();
+    const open = attempts.map(({ signal }) => !signal.aborted);
+    attempts.at(answered).resolve({ ok: true, json: () => ({ index: 7 }) });
+    const answer = await attempts.answer;
+    const leftOpen = attempts.filter(({ signal }) => !signal.aborted).length;
+    return { pauses: timers.map(({ ms }) => Math.round(ms)), open, answer, leftOpen };
   },
 };
 

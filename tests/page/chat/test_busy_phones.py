@@ -48,3 +48,15 @@ def test_only_a_message_is_resent_and_only_during_an_outage(path, silent_ms, att
 
 def test_resends_during_an_outage_do_not_lengthen_the_pause_after_an_error():
     assert phone("pauseAfterReset", 0.5, 4) == 300
+
+
+@pytest.mark.parametrize(("chance", "pauses"), [(0, [800, 1200, 1760]), (1, [1200, 1800, 2640])])
+def test_copies_of_a_message_back_off_with_jitter_but_stay_under_three_seconds(chance, pauses):
+    assert phone("silence", chance, 0)["pauses"] == [*pauses, pauses[-1], pauses[-1]]
+
+
+@pytest.mark.parametrize("answered", [0, -1], ids=["slow server", "end of an outage"])
+def test_first_attempt_and_the_latest_copy_stay_open_and_either_may_answer(answered):
+    silence = phone("silence", 0.5, answered)
+    assert silence["open"] == [True, False, False, False, True]
+    assert (silence["answer"], silence["leftOpen"]) == ({"index": 7}, 0)

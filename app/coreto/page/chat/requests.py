@@ -36,6 +36,8 @@ class ChatRequest(msgspec.Struct, kw_only=True):
     user: str = ""
     name_code: str = ""
     """The code of the user's name, if it is protected."""
+    number: object = None
+    """A random value that the browser repeats when it retries this request."""
 
 
 class LoginRequest(ChatRequest):

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache, partial
+from hashlib import blake2b
 from typing import TypeVar
 
 from coreto.client.chat import NetworkChat
@@ -129,9 +130,9 @@ class ChatRoutes(ServerPart):
             try:
                 with speaking(request.lang):
                     tab = self._tabs.find_or_create(call.tab, call.machine)
-                    future = tab.submit(
-                        lane, partial(_answer_or_error, request, partial(answer_with_code, tab, request))
-                    )
+                    work = partial(_answer_or_error, request, partial(answer_with_code, tab, request))
+                    retry_key = blake2b(name.encode() + call.raw).digest() if request.number else None
+                    future = tab.submit_once(lane, work, retry_key)
             except ClientError as error:
                 return _error_answer(error)
             # Without the shield, a broken connection would cancel a message that still waits for its turn.

@@ -62,6 +62,12 @@ def message_data(message: Publication | Received, reader: str) -> dict[str, Any]
     }
 
 
+def _is_reusable(attempt: Future[dict[str, Any]], lane: Lane) -> bool:
+    if not attempt.done():
+        return True
+    return lane == "write" and attempt.exception() is None and "error" not in attempt.result()
+
+
 class TabSession:
     """One browser tab's chat connection. The `write` queue uses `chat`, and the `read` queue uses `chat.background`."""
 
@@ -76,6 +82,8 @@ class TabSession:
         self._notifications: deque[dict[str, Any]] = deque(maxlen=NOTIFICATIONS_MAX)
         self._threads = {lane: ThreadPoolExecutor(1, f"seat-{lane}") for lane in ("write", "read")}
         self._pending: dict[str, list[Future[Any]]] = {"write": [], "read": []}
+        self._attempts: dict[Lane, dict[bytes, Future[dict[str, Any]]]] = {"write": {}, "read": {}}
+        """The latest requests of each queue, by a key that all retries of a request share."""
 
     def submit(self, lane: Lane, work: Callable[[], Result]) -> Future[Result]:
         """Do some work after the earlier work of this queue. Raise `RefusedError` if the queue is full."""
@@ -85,6 +93,19 @@ class TabSession:
         future = self._threads[lane].submit(work)
         pending.append(future)
         return future
+
+    def submit_once(
+        self, lane: Lane, work: Callable[[], dict[str, Any]], retry_key: bytes | None
+    ) -> Future[dict[str, Any]]:
+        """Like `submit`, but a retry shares an earlier attempt that is still running, or that has stored its write."""
+        if retry_key is None:
+            return self.submit(lane, work)
+        # At most `PENDING_MAX` attempts are running, and they are the latest ones.
+        latest = list(self._attempts[lane].items())[-PENDING_MAX:]
+        attempts = self._attempts[lane] = {key: future for key, future in latest if _is_reusable(future, lane)}
+        if retry_key not in attempts:
+            attempts[retry_key] = self.submit(lane, work)
+        return attempts[retry_key]
 
     def use_code(self, lane: Lane, user: str, code: str) -> None:
         """Send this code, and no earlier one, with the next requests of a queue. Call it in that queue."""

@@ -7,7 +7,9 @@ const AGAIN_MS = [300, 1000, 3000]; // pauses before the next attempt to reach C
 const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its answer for longer
 const SILENCE_MS = 10_000; // Coreto writes at least every 3 s; without a network, a stream stays open and silent
 const OUTAGE_MS = 3500; // a stream that has been silent for this long suggests a network outage
-const RESEND_MS = 1500; // between two attempts to send a message during an outage
+// Mean pauses before the next copy of a message during an outage. The last one decides how soon a phone recovers.
+const RESEND_MS = [1000, 1500, 2200];
+const RESEND_JITTER = 0.2;
 const UNREACHABLE = [502, 503, 504]; // from a proxy, or from Coreto with too many connections
 
 /** @typedef {"yes" | "no" | "refused"} Contact */
@@ -131,24 +133,65 @@ export class Link {
     const headers = { ...this.headers, "Content-Type": "application/json" };
     const body = JSON.stringify({ ...data, number: randomName() }); // by which Coreto recognises a repeated line
     const until = Date.now() + SEND_MS;
-    for (let failures = 0; ; ) {
-      // During an outage, TCP waits longer and longer before it retransmits, so a new connection gets through sooner.
-      // Repeating a message is safe because of its id.
-      const attempt = new AbortController();
-      const isCutOff = () => this.stop && Date.now() > this.#heardAt + OUTAGE_MS;
-      const watchdog = path === "chat/send" ? setInterval(() => isCutOff() && attempt.abort(), RESEND_MS) : undefined;
+    /** @param {AbortSignal} signal */
+    const send = async (signal) => {
+      const answer = await fetch(relative(path), { method: "POST", headers, body, signal });
+      if (answer.ok) return await answer.json();
+      if (UNREACHABLE.includes(answer.status)) throw new Error(`${answer.status} ${answer.statusText}`);
+      const reason = await answer.text(); // the guard against other sites gives one; a wrong key gets none
+      return { error: reason || `${answer.status} ${answer.statusText}`, code: answer.status === 403 && !reason ? "no_key" : "" };
+    };
+    for (let failures = 0; ; failures += 1) {
       try {
-        const answer = await fetch(relative(path), { method: "POST", headers, body, signal: attempt.signal });
-        if (answer.ok) return await answer.json();
-        if (UNREACHABLE.includes(answer.status)) throw new Error(`${answer.status} ${answer.statusText}`);
-        const reason = await answer.text(); // the guard against other sites gives one; a wrong key gets none
-        return { error: reason || `${answer.status} ${answer.statusText}`, code: answer.status === 403 && !reason ? "no_key" : "" };
+        return await (path === "chat/send" ? this.#sendWithCopies(send, until) : send(new AbortController().signal));
       } catch (error) {
         if (Date.now() > until) return { error: String(error), code: "no_contact" };
-        if (!attempt.signal.aborted) await pause(failures++); // our own aborts must not lengthen the pause
-      } finally {
-        clearInterval(watchdog);
+        await pause(failures);
       }
+    }
+  }
+
+  /**
+   * Send a request, and copies of it while the stream is silent. Return the first answer.
+   *
+   * Silence has two causes that look the same from here. During an outage, TCP waits longer and longer before it
+   * retransmits, so a copy on a new connection gets through sooner. But Coreto may just be slow, and then only a
+   * request that we leave alone gets its answer. So the first one stays open, and each copy replaces the previous one.
+   * @param {(signal: AbortSignal) => Promise<any>} send
+   * @param {number} until the time to give up
+   */
+  async #sendWithCopies(send, until) {
+    const original = new AbortController();
+    let copy = new AbortController();
+    let timer;
+    try {
+      return await new Promise((resolve, reject) => {
+        let copies = 0;
+        let hasCopyFailed = false;
+        const copyLater = () => {
+          const pauseMs = RESEND_MS[Math.min(copies, RESEND_MS.length - 1)];
+          timer = setTimeout(copyIfCutOff, jittered(pauseMs, RESEND_JITTER));
+        };
+        const copyIfCutOff = () => {
+          const isCutOff = this.stop && Date.now() > this.#heardAt + OUTAGE_MS;
+          if (isCutOff && Date.now() > until) return original.abort();
+          if (isCutOff || hasCopyFailed) {
+            copy.abort();
+            copy = new AbortController();
+            copies += 1;
+            hasCopyFailed = false;
+            const { signal } = copy;
+            send(signal).then(resolve, () => (hasCopyFailed ||= !signal.aborted));
+          }
+          copyLater();
+        };
+        send(original.signal).then(resolve, reject);
+        copyLater();
+      });
+    } finally {
+      clearTimeout(timer);
+      original.abort();
+      copy.abort();
     }
   }
 }
