@@ -17,7 +17,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import CHECKED, Tables
 from coreto.core.consensus.log import ReplicatedLog
-from coreto.core.effects import Route
+from coreto.core.effects import Persist, Route
 from coreto.core.server.node import Node
 from coreto.journal.events import Event
 from coreto.simulator.chat_model import HIDDEN, PRIVATE
@@ -102,6 +102,7 @@ class Checkers:
         self._disks[disk.replica] = disk
         disk.watch = self._disk_changed
         disk.after_sync = self._disk_synced
+        disk.before_repair = self._repairing
         return disk
 
     def started(self, node: Node) -> None:
@@ -246,6 +247,10 @@ class Checkers:
         while not self.history.is_known(previous):
             previous = log.position_at(log.batch_start(previous.index) - 1)
         steps.appended(previous, log.read_range(previous.index, log.last.index, sys.maxsize))
+
+    def _repairing(self, disk: Disk, persist: Persist) -> None:
+        if self._disk_checks is not None:
+            self._disk_checks.repairing(disk, persist)
 
     def _disk_synced(self, disk: Disk) -> None:
         promised = disk.promised

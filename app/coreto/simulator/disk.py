@@ -87,6 +87,7 @@ class Disk:
         self.watch: Callable[[Disk, int | Batch], None] = lambda disk, change: None
         """Gets the disk and the change: a batch to write, or the index from which the log is truncated."""
         self.after_sync: Callable[[Disk], None] = lambda disk: None
+        self.before_repair: Callable[[Disk, Persist], None] = lambda disk, persist: None
 
     @property
     def promised(self) -> Epoch:
@@ -138,6 +139,8 @@ class Disk:
 
     def sync(self, persist: Persist) -> None:
         """Write the changes of a `Persist` effect to the disk."""
+        if persist.repairs:
+            self.before_repair(self, persist)
         for repair in persist.repairs:
             # One batch at a time, so that `watch` sees each batch after its new predecessor.
             for batch in repair.batches:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from coreto.core.effects import Persist
 from coreto.simulator.disk import Disk
 from coreto.wire.log import Batch, Epoch, Position
 
@@ -25,6 +26,15 @@ class DiskChecks:
             return
         if self._committed.get(batch.last) != (batch.epoch, batch.chain):
             self._fail("D5", f"{disk.name} repairs entry {batch.last} with a different one that is not committed")
+
+    def repairing(self, disk: Disk, persist: Persist) -> None:
+        """A repair may drop the rest of the log only after replacing an entry with a different one. Otherwise the rest
+        may have been acknowledged, and may be committed already."""
+        batch = persist.repairs[-1].batches[-1]
+        replaced = disk.written_at(batch.last)
+        drops_entries = persist.log and disk.last.index > batch.last
+        if drops_entries and replaced is not None and replaced.epoch == batch.epoch:
+            self._fail("D5", f"{disk.name} drops the entries after {batch.last}, although its log matches up to there")
 
     def synced(self, disk: Disk) -> None:
         last = self._log_ends[disk] = disk.last

@@ -88,6 +88,7 @@ class StepChecks:
 
     def _check_append(self, append: Append) -> None:
         self._require_stored(append.epoch)
+        self._require_still_leading(append.epoch)
         record = self._history.record(append.epoch)
         record.sent_seq = append.seq
         if append.batches and append.batches[-1].last > record.last_index:
@@ -137,6 +138,10 @@ class StepChecks:
             self._fail(rule, f"supports {epoch} after promising {self._promised}")
         self._promised = epoch
 
+    def _require_still_leading(self, epoch: Epoch) -> None:
+        if epoch < self._promised:
+            self._fail("P2", f"still leads {epoch} after promising {self._promised}")
+
     def _require_fresh(self, epoch: Epoch) -> None:
         if epoch.replica != self._me or epoch <= self._promised_at_start:
             self._fail("P1", f"uses {epoch}, which it has not created in this run")
@@ -151,6 +156,7 @@ class StepChecks:
     def appended(self, previous: Position, batches: Sequence[Batch]) -> None:
         """The server has created these entries, after the entry `previous`."""
         for batch in batches:
+            self._require_still_leading(batch.epoch)
             record = self._history.record(batch.epoch)
             if record is not self._own_epoch:
                 self._check_election(record, previous)

@@ -39,7 +39,7 @@ class Director:
         self.same_lead_chance = pick([0, 0.4])
         self.slow_disk_chance = pick([0.2, 0.7])
         self.append_limits = pick([[UNLIMITED], [0, 1, 2, UNLIMITED, UNLIMITED], [0, 0, 2, 3, UNLIMITED]])
-        self.disk_fault = pick(["", "", "", "erase", "damage", "damage", "fail", "copy"])
+        self.disk_fault = pick(["", "", "tail", "erase", "damage", "damage", "fail", "copy"])
         self.requests = ["write"] + ["burst"] * pick([0, 1]) + ["read"] * pick([0, 1]) + ["change"] * pick([0, 0, 1, 4])
 
         changes_voters = "change" in self.requests
@@ -75,7 +75,9 @@ class Director:
                     self.do(step)
             if self.chance(self.drop_chance):
                 self.do("drop")
-            if self.disk_fault and self.chance(0.2):
+            if self.disk_fault == "tail":
+                self.damage_last_committed_entry()
+            elif self.disk_fault and self.chance(0.2):
                 self.break_disk(self.any_server())
             if self.trial.stage.disk_copies and self.chance(0.5):
                 break
@@ -220,6 +222,21 @@ class Director:
             self.do(f"crash {server.name}")
             self.do(f"damage {server.name} {place}" if self.disk_fault == "damage" else f"erase {server.name}")
             self.do(f"restart {server.name}")
+
+    def damage_last_committed_entry(self):
+        """Do it on a server that has stored more, and let it repair while those later entries are still undecided."""
+        running = [server for server in self.servers.values() if server.node]
+        source = max(running, key=lambda server: server.node.replica.commit_index, default=None)
+        commit = source.node.replica.commit_index if source else 0
+        victims = [server.name for server in running if server is not source and server.disk.last.index > commit > 0]
+        if not victims or self.trial.has_lost_disk:
+            return
+        name = self.pick(victims)
+        for step in (f"crash {name}", f"damage {name} {commit}", f"restart {name}"):
+            self.do(step)
+        for _ in range(2):  # the first reply may only shorten the range
+            for step in (f"deliver {name} {source.name}", f"deliver {source.name} {name}", f"sync {name}"):
+                self.do(step)
 
 
 def is_coordinating(server):

@@ -5,7 +5,9 @@ import msgspec
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.following import Follower
 from coreto.core.consensus.log import ReplicatedLog
-from coreto.core.consensus.replica import Replica
+from coreto.core.consensus.promises import Promiser
+from coreto.core.consensus.repair import Repair
+from coreto.core.consensus.replica import Replica, Role
 from coreto.simulator.removed_rules import RULES, instead
 
 # Figure 8 alone. The mutant "C1" also lets a server coordinate before its noop is committed.
@@ -43,6 +45,18 @@ def _promise_in_memory(original, follower, append, now):
     original(follower, append, now)
 
 
+@instead("repair drops a live tail", Repair, "_conflicts_with")
+def _take_the_promised_epoch_for_a_conflict(original, repair, committed):
+    is_unreadable = committed.index >= repair._next_index
+    return original(repair, committed) or (is_unreadable and committed.epoch == repair._promised_at_start)
+
+
+@instead("a winner promises and goes on", Promiser, "_leave_older_epoch")
+def _keep_establishing(original, promiser, now):
+    if promiser._replica.role is not Role.ESTABLISHING:
+        original(promiser, now)
+
+
 FIRST_SEEDS = {
     "A2 fencing": 2,
     "A4 compare epochs": 2,
@@ -77,5 +91,7 @@ FIRST_SEEDS = {
     "ack of an earlier epoch counts": 269,
     "read confirmed by an earlier append": 17,
     "epoch of an append is not stored": 0,
+    "repair drops a live tail": 13,
+    "a winner promises and goes on": 0,
 }
 """Where a test begins to search for each mutant. `orders.py --mutants` prints the current values."""
