@@ -25,7 +25,7 @@ def test_every_role_can_be_killed_and_restarted(broken: Broken):
     broken.do(Restart("broker"))
     broken.write()
     broken.wait_settled()
-    assert not any("again" in sentence for sentence in broken.said), "nobody took it for a crash"
+    assert broken.crashed_roles() == []
 
 
 def test_every_role_can_be_paused_and_resumed(broken: Broken):
@@ -60,7 +60,7 @@ def test_acknowledged_writes_survive_if_the_coordinator_is_killed_at_any_kill_po
         broken.do(Restart(victim))
         broken.write()
     broken.wait_settled()
-    assert not any("again" in sentence for sentence in broken.said)
+    assert broken.crashed_roles() == []
 
 
 def test_follower_can_be_killed_at_each_kill_point(broken: Broken):

@@ -75,4 +75,4 @@ def test_twenty_runs_with_faults_leave_no_threads_files_or_processes_behind(brok
     wait_until(lambda: held()[1].total() <= files.total() + SLACK, f"sockets and files are as before: {files}")
     assert children() == started
     assert memory() - size < GROWTH_MAX
-    assert not any("again" in sentence for sentence in broken.said), "no role crashed"
+    assert broken.crashed_roles() == []

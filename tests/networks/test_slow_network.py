@@ -72,4 +72,4 @@ def test_terminal_that_joins_through_a_bad_network_reports_no_role_as_down(room,
         assert terminal.type(f"at {time.monotonic()}", "(Published)|ot sent|may not have been sent")[1]
         time.sleep(1)
     terminal.type("/status", "3 of 3 servers")
-    assert "answer" not in terminal.text
+    assert "not responding" not in terminal.text

@@ -143,7 +143,7 @@ def test_server_of_higher_rank_takes_over_only_at_the_next_election_if_preemptio
 def test_hello_messages_arrive_after_all_servers_have_started():
     text = run_script("stage 3\nrun 1\ncrash all\ncut s1 s2\ncut s3 s2\nrestart all\n")
     assert "s3 starts a pre-vote: it has not heard from a coordinator" in text
-    assert "s2 calls" not in text
+    assert "s2 starts a pre-vote" not in text
 
 
 def test_new_replica_has_the_old_name_and_a_new_id():

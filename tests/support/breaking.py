@@ -14,6 +14,8 @@ from coreto.client.errors import ClientError
 from coreto.faults.active import RoleState
 from coreto.faults.fault import ControlRequest
 from coreto.faults.links import Inject, Partition
+from coreto.journal.event import Event
+from coreto.journal.events import RoleEnded
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.cluster import Cluster
 from tests.support.program import END_SECONDS
@@ -28,7 +30,8 @@ SETTLED_SECONDS = 30.0
 class Broken:
     """The cluster, its control endpoint, and a client that records acknowledged writes."""
 
-    def __init__(self, cluster: Cluster, said: list[str]) -> None:
+    def __init__(self, cluster: Cluster, said: list[str], ends: list[RoleEnded]) -> None:
+        self._ends = ends
         self.cluster = cluster
         self.said = said
         self.control = ControlClient(cluster.folder.control)
@@ -68,6 +71,10 @@ class Broken:
         """Return the state of a role."""
         return next(role for role in self.control.in_force().roles if role.name == name)
 
+    def crashed_roles(self) -> list[str]:
+        """Return the roles whose end the supervisor took for a crash."""
+        return [event.name for event in self._ends if event.reason == "crashed"]
+
     def wait_settled(self) -> None:
         """Wait until every server follows one coordinator and has all acknowledged writes."""
         wait_until(self._is_settled, "all servers agree", SETTLED_SECONDS)
@@ -93,11 +100,19 @@ def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: b
     """
     notices: list[str] = []
     cluster_plan = plan("both" if kind == "threads" else "tcp", say=say or notices.append)
-    cluster = cluster_of(msgspec.structs.replace(cluster_plan, detailed=detailed, processes=kind != "threads"))
+    ends: list[RoleEnded] = []
+
+    def record(event: Event) -> None:
+        if isinstance(event, RoleEnded):
+            ends.append(event)
+
+    cluster = cluster_of(
+        msgspec.structs.replace(cluster_plan, sink=record, detailed=detailed, processes=kind != "threads")
+    )
     try:
         assert cluster.take_folder()
         start_within(START_SECONDS, cluster)
-        broken = Broken(cluster, notices)
+        broken = Broken(cluster, notices, ends)
         try:
             yield broken
         finally:
