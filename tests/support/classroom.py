@@ -72,6 +72,13 @@ class Window:
         self.page.get_by_role("checkbox", name="Protect my name").uncheck()
         return self.enter(name)
 
+    def enter_unprotected_if_offered(self):
+        """Wait for the answer to `try_name`, and take the way out that is offered at the limit of protected names."""
+        offer = self.page.get_by_role("button", name="Enter without protection")
+        offer.or_(self.page.locator(".chat-heading h1")).wait_for()
+        if offer.is_visible():
+            offer.click()
+
     def try_name(self, name):
         self.page.fill(".chat-entrance [name=user]", name)
         self.page.keyboard.press("Enter")

@@ -32,8 +32,8 @@ class Write(NamedTuple):
 class Phones:
     """Controls `phones.js`."""
 
-    def __init__(self, address: str) -> None:
-        command = ["node", str(Path(__file__).with_name("phones.js")), address]
+    def __init__(self) -> None:
+        command = ["node", str(Path(__file__).with_name("phones.js"))]
         self._node = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
 
     def begin(self, *command: object) -> None:
@@ -57,7 +57,7 @@ class Phones:
 def write_with_req(broker: str, user: str, channel: str, stop: threading.Event) -> list[Write]:
     """Act like a student's program: write on a REQ socket, and replace the socket after a timeout."""
     writes = []
-    texts = (f"{user} {count}" for count in itertools.count())
+    texts = (f"{user} {time.time()} {count}" for count in itertools.count())
     while not stop.is_set():
         socket: zmq.Socket[bytes] = zmq.Context.instance().socket(zmq.REQ)
         with socket:

@@ -1,19 +1,22 @@
 """Measures a whole class on one laptop. Run by `scripts/measure class`, as root; PROGRAM=FILE tests a packaged program.
 
 The students have ten channels with 150 unread messages each. One uses Chromium, and the others run the web chat's
-client code in Node. Five bots and five plain REQ clients write too. The students enter, scroll back and search, all at
-the same moment, and then each writes a message about every 10 s. Meanwhile a channel is renamed, the coordinator is
-killed, and the class's network is cut.
+client code in Node. Five bots and five plain REQ clients write too.
+
+In the first lesson the students load the page, protect their names, scroll back and search, all at the same moment.
+Then each writes a message about every 10 s. Meanwhile a channel is renamed, the coordinator is killed, and the class's
+network is cut. In the second lesson they return with their codes. Finally the logins are repeated on other laptops: one
+with 1,000 stored messages for each student, and one with slow disks and links, with and without protection.
 
 The exit status is 1 if a student gets an error, if an acknowledged message is missing from the log or from a screen,
-if load causes an election, or if a write still takes over 0.5 s more than 3 s after an event.
+if load causes an election, or if writes take too long: over 0.5 s during logins or more than 3 s after an event, or, on
+the slow laptop, over 1.5 times as long with protection as without it.
 """
 
 from __future__ import annotations
 
 import argparse
 import math
-import re
 import subprocess
 import sys
 import tempfile
@@ -22,26 +25,28 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from playwright.sync_api import Page
+from playwright.sync_api import Browser
 
-from coreto import Client, LocalCluster
+from coreto import Client
 from scripts.measuring.classroom.clients import Phones, Write, write_with_req
+from scripts.measuring.classroom.laptop import BROKER, CHANNELS, REQ_USERS, Laptop
 from scripts.measuring.classroom.network import LAPTOP, ClassNetwork, host_of
 from tests.support.browser import chromium
 from tests.support.classroom import Window
-from tests.support.program import COMMAND, environment
+from tests.support.program import COMMAND
 
-BROKER = f"tcp://{LAPTOP}:5555"
-CHANNELS = [f"sala{number}" for number in range(10)]
-UNREAD = 150
+MESSAGES = 150 * len(CHANNELS)
+MESSAGES_PER_STUDENT = 1000
+"""In the chat of a whole term."""
+SLOW_CLUSTER = ("slow-disk s1,s2,s3 40ms", "delay s1 s2 25ms", "delay s1 s3 25ms", "delay s2 s3 25ms")
 BOTS = 5
-REQ_USERS = [f"req{number}" for number in range(5)]
 PROMPT_SECONDS = 0.5
+PROTECTION_FACTOR_MAX = 1.5
 RECOVERY_SECONDS_MAX = 3.0
 CATCH_UP_SECONDS_MAX = 15.0
 
@@ -60,86 +65,125 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=12, help="length of the cut and of each pause (default: 12)")
     parser.add_argument("--one-address", action="store_true", help="put the whole class behind one address (NAT)")
     options = parser.parse_args()
-    users = [f"aluno{number}" for number in range(options.students)]
-    network = ClassNetwork(len(users))
-    with ExitStack() as stack:
-        home = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        _fill_chat(home / "data", users)
-        laptop = Laptop(network, home)
-        stack.enter_context(laptop.running())
-        invitation = re.findall(r"http://\S+#k=[\w-]+", laptop.execute("invite"))[0]
-        phones = stack.enter_context(closing(Phones(invitation)))
-        students = [{"user": user, "host": host_of(0 if options.one_address else n)} for n, user in enumerate(users)]
-        phones.run("connect", students[1:])
-        page = stack.enter_context(chromium()).new_page(locale="en")
-        page.goto(invitation)
-        lesson = Lesson(laptop, phones, page, stack.enter_context(Client(BROKER)), options.seconds)
-        lesson.run(users[0])
-    print(*lesson.problems or ["nothing was lost, and writes recovered in time"], sep="\n")
-    return int(bool(lesson.problems))
+    network = ClassNetwork(options.students)
+    with tempfile.TemporaryDirectory() as folder, chromium() as browser:
+        course = Course(network, Path(folder), browser, options)
+        print("event                     duration  median write  slowest write  prompt again after")
+        course.hold_two_lessons()
+        course.log_in_after_a_term()
+        course.log_in_on_a_slow_cluster()
+    print(f"{course.acknowledged_count} acknowledged messages")
+    print(*course.problems or ["nothing was lost, and writes recovered in time"], sep="\n")
+    return int(bool(course.problems))
 
 
-def _fill_chat(folder: Path, users: list[str]) -> None:
-    """Write last week's lesson, one message at a time as people do."""
-    with LocalCluster(servers=3, data=folder) as cluster, cluster.client() as client:
-        for user in ("prof", *REQ_USERS, *users):
-            client.login(user)
-        for channel in CHANNELS:
-            client.create_channel(channel, "prof")
-        for number, user in enumerate(users):
-            # The channel that a student joins last is the one that opens.
-            for channel in (*CHANNELS, CHANNELS[number % len(CHANNELS)]):
-                client.mark_place(user, channel, joined=True, read=1)
-        for number in range(UNREAD * len(CHANNELS)):
-            client.publish("prof", CHANNELS[number % len(CHANNELS)], f"mensagem {number} da aula sobre relógios")
+class Course:
+    """Holds the lessons, prints their figures, and collects the `problems`."""
 
+    def __init__(self, network: ClassNetwork, folder: Path, browser: Browser, options: argparse.Namespace) -> None:
+        self._network = network
+        self._folder = folder
+        self._browser = browser
+        self._seconds = options.seconds
+        self._students = [
+            {"user": f"aluno{number}", "host": host_of(0 if options.one_address else number)}
+            for number in range(options.students)
+        ]
+        self.problems: list[str] = []
+        self.acknowledged_count = 0
 
-class Laptop:
-    """The teacher's machine."""
+    def hold_two_lessons(self) -> None:
+        laptop = self._new_laptop(MESSAGES)
+        with self._new_devices() as devices:
+            with self._lesson(laptop, *devices) as first:
+                first.enter("enter")
+                first.work_through_faults()
+            with self._lesson(laptop, *devices) as second:
+                second.come_back()
+        self._require_prompt(first, "enter")
+        self._require_prompt(second, "return")
+        self.problems += [
+            f"writes recovered too slowly after the {name}"
+            for name, seconds in first.recovery_seconds.items()
+            if seconds > RECOVERY_SECONDS_MAX
+        ]
 
-    def __init__(self, network: ClassNetwork, home: Path) -> None:
-        self.network = network
-        self.environment = environment() | {"HOME": str(home)}
-        self._data_flags = ["--data", str(home / "data")]
+    def log_in_after_a_term(self) -> None:
+        messages = MESSAGES_PER_STUDENT * len(self._students)
+        name = f"enter, {messages:,} messages"
+        with self._new_devices() as devices, self._lesson(self._new_laptop(messages), *devices) as lesson:
+            lesson.enter(name)
+        self._require_prompt(lesson, name)
+
+    def log_in_on_a_slow_cluster(self) -> None:
+        slowest_writes = []
+        for name, protect in (("enter, slow", True), ("enter, slow, unprotected", False)):
+            laptop = self._new_laptop(MESSAGES)
+            with self._new_devices() as devices, self._lesson(laptop, *devices, faults=SLOW_CLUSTER) as lesson:
+                lesson.enter(name, protect=protect)
+            slowest_writes.append(lesson.slowest_writes[name])
+        factor = slowest_writes[0] / slowest_writes[1]
+        if factor > PROTECTION_FACTOR_MAX:
+            self.problems.append(f"protecting names made the slowest write {factor:.1f} times as slow")
+
+    def _new_laptop(self, messages: int) -> Laptop:
+        laptop = Laptop(self._network, Path(tempfile.mkdtemp(dir=self._folder)))
+        laptop.fill_chat([student["user"] for student in self._students], messages)
+        return laptop
 
     @contextmanager
-    def running(self) -> Iterator[None]:
-        flags = ["--listen", "0.0.0.0", "--advertise", LAPTOP, "--no-repl", "--ready-json", *self._data_flags]
-        command = [*self.network.on_laptop, *COMMAND, "up", *flags]
-        with subprocess.Popen(command, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as up:
-            try:
-                assert up.stdout is not None
-                up.stdout.readline()
-                yield
-            finally:
-                up.terminate()
+    def _new_devices(self) -> Iterator[tuple[Phones, Window]]:
+        """Yield phones and a browser that have no codes yet."""
+        with closing(Phones()) as phones, closing(self._browser.new_page(locale="en")) as page:
+            yield phones, Window(page)
 
-    def execute(self, line: str) -> str:
-        command = [*self.network.on_laptop, *COMMAND, "exec", *self._data_flags, line]
-        return subprocess.check_output(command, env=self.environment, encoding="utf-8", timeout=60)
+    @contextmanager
+    def _lesson(self, laptop: Laptop, phones: Phones, window: Window, faults: tuple[str, ...] = ()) -> Iterator[Lesson]:
+        with laptop.running(), Client(BROKER) as client:
+            for fault in faults:
+                laptop.execute(fault)
+            lesson = Lesson(laptop, phones, window, client, self._seconds)
+            with lesson.running(self._students):
+                yield lesson
+        self.problems += lesson.problems
+        self.acknowledged_count += lesson.acknowledged_count
+
+    def _require_prompt(self, lesson: Lesson, event: str) -> None:
+        if lesson.slowest_writes[event] > PROMPT_SECONDS:
+            self.problems.append(f"a write took too long during: {event}")
 
 
 class Lesson:
-    """Plays the events, prints their figures, and collects the `problems`."""
+    """One run of Coreto, with the class and the other writers."""
 
-    def __init__(self, laptop: Laptop, phones: Phones, page: Page, client: Client, seconds: float) -> None:
+    def __init__(self, laptop: Laptop, phones: Phones, window: Window, client: Client, seconds: float) -> None:
         self._laptop = laptop
         self._phones = phones
-        self._window = Window(page)
+        self._window = window
         self._client = client
         self._seconds = seconds
         self._events: list[Event] = []
         self._writes: list[Write] = []
+        self._browser_channel = CHANNELS[0]
         self.problems: list[str] = []
+        self.acknowledged_count = 0
+        self.slowest_writes: dict[str, float] = {}
+        self.recovery_seconds: dict[str, float] = {}
 
-    def run(self, browser_user: str) -> None:
+    @contextmanager
+    def running(self, students: list[dict[str, str]]) -> Iterator[None]:
+        """Keep the bots and REQ clients writing during the block. Then check the writes and the screens."""
+        self._invitation = self._laptop.invite()
+        self._browser_user = students[0]["user"]
+        self._phones.run("invite", self._invitation, students[1:])
+        self._first_election = self._client.election()
         stop = threading.Event()
         command = [*COMMAND, "bot", "--host", LAPTOP, "--count", str(BOTS)]
         bots = subprocess.Popen(command, env=self._laptop.environment, stdout=subprocess.DEVNULL)
         with bots, ThreadPoolExecutor(len(REQ_USERS)) as pool:
             writers = [pool.submit(write_with_req, BROKER, user, CHANNELS[1], stop) for user in REQ_USERS]
             try:
-                self._play(browser_user)
+                yield
                 if bots.poll() is not None:
                     self.problems.append("the bots have stopped")
             finally:
@@ -149,27 +193,47 @@ class Lesson:
         self._writes += [Write(**write) for write in report["writes"]]
         self._writes += [write for writer in writers for write in writer.result()]
         self.problems += [f"{count} students read: {error}" for error, count in Counter(report["errors"]).items()]
-        self._check_latency()
+        self._measure_latency()
         self._check_messages()
+        self._phones.run("leave")
+        self._window.page.goto("about:blank")
 
-    def _play(self, browser_user: str) -> None:
-        first_election = self._client.election()
-        with self._event("enter"):
-            self._phones.begin("enter")
-            self._window.try_name(browser_user)
-            self._window.is_in(f"# {CHANNELS[0]}")
+    def enter(self, event_name: str, *, protect: bool = True) -> None:
+        with self._event(event_name):
+            self._phones.begin("enter", protect)
+            self._window.page.goto(self._invitation)
+            self._window.page.get_by_role("checkbox", name="Protect my name").set_checked(protect)
+            self._window.try_name(self._browser_user)
+            self._window.enter_unprotected_if_offered()
+            self._window.is_in(f"# {self._browser_channel}")
             self._phones.result()
+        self._require_same_coordinator()
+
+    def come_back(self) -> None:
+        self._browser_channel = "plenária"
+        with self._event("return"):
+            self._phones.begin("return")
+            self._window.page.goto(self._invitation)
+            self._window.is_in(f"# {self._browser_channel}")
+            self._phones.result()
+        self._require_same_coordinator()
+
+    def work_through_faults(self) -> None:
         for command in ("scroll", "search", "chat"):
             with self._event(command):
                 self._phones.run(command)
+        self._browser_channel = "plenária"
         with self._event("rename"):
-            self._client.ask("change_channel", user="prof", channel=CHANNELS[0], rename="plenária")
-        if self._client.election()["epoch"] != first_election["epoch"]:
-            self.problems.append("load alone caused an election")
+            self._client.ask("change_channel", user="prof", channel=CHANNELS[0], rename=self._browser_channel)
+        self._require_same_coordinator()
         with self._event("kill"):
-            self._laptop.execute(f"kill {first_election['coordinator']}")
+            self._laptop.execute(f"kill {self._first_election['coordinator']}")
         with self._event("cut"), self._laptop.network.cut():
             time.sleep(self._seconds)
+
+    def _require_same_coordinator(self) -> None:
+        if self._client.election()["epoch"] != self._first_election["epoch"]:
+            self.problems.append("load alone caused an election")
 
     @contextmanager
     def _event(self, name: str) -> Iterator[None]:
@@ -179,8 +243,7 @@ class Lesson:
         self._window.say(f"after the {name}")
         time.sleep(self._seconds)
 
-    def _check_latency(self) -> None:
-        print("event    duration  median write  slowest write  prompt again after")
+    def _measure_latency(self) -> None:
         next_starts = [*(event.began for event in self._events[1:]), math.inf]
         for event, next_start in zip(self._events, next_starts, strict=True):
             writes = [write for write in self._writes if event.began <= write.ended < next_start]
@@ -188,23 +251,23 @@ class Lesson:
             late = [write for write in writes if not write.is_stored or write.ended - write.began > PROMPT_SECONDS]
             recovery = max([event.ended, *(write.ended for write in late)]) - event.ended
             duration = event.ended - event.began
-            print(f"{event.name:8} {duration:6.1f} s {median(waits):11.3f} s {max(waits):12.2f} s {recovery:17.1f} s")
-            if recovery > RECOVERY_SECONDS_MAX or not writes:
-                self.problems.append(f"writes recovered too slowly after the {event.name}")
+            print(f"{event.name:25} {duration:6.1f} s {median(waits):11.3f} s {max(waits):12.2f} s {recovery:17.1f} s")
+            self.slowest_writes[event.name] = max(waits)
+            self.recovery_seconds[event.name] = recovery if writes else math.inf
 
     def _check_messages(self) -> None:
         """Each acknowledged message is stored once, and each screen shows the end of its channel without gaps."""
         histories = {
-            channel: [row.message for row in self._client.history(channel=channel, limit=100_000)]
+            channel: [row.message for row in self._client.history(channel=channel, limit=1_000_000)]
             for channel in self._client.channels()
         }
         copies = Counter(text for texts in histories.values() for text in texts)
         acknowledged = [write.text for write in self._writes if write.is_stored]
-        print(f"{len(acknowledged)} acknowledged messages")
+        self.acknowledged_count = len(acknowledged)
         self.problems += [f"{text!r} is stored {copies[text]} times" for text in acknowledged if copies[text] != 1]
         deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
         while True:
-            screens = [*self._phones.run("screens"), ("plenária", self._window.texts())]
+            screens = [*self._phones.run("screens"), (self._browser_channel, self._window.texts())]
             wrong = sum(not texts or histories.get(channel, [])[-len(texts) :] != texts for channel, texts in screens)
             if not wrong or time.monotonic() > deadline:
                 break

@@ -5,6 +5,7 @@ import http from "node:http";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import { unzipSync } from "node:zlib";
 
 import { Link } from "../../../app/coreto/page/files/base/link.js";
 import { Talk } from "../../../app/coreto/page/files/chat/talk.js";
@@ -13,7 +14,8 @@ const CONNECTIONS_PER_BROWSER = 6;
 const WRITE_PAUSE_MS = 10_000; // on average
 const SEARCHES = ["aula", "relógio", "mensagem 7", "aluno1", "inexistente"];
 
-const address = new URL(process.argv[2]);
+/** The invitation link. @type {URL} */
+let address;
 /** The connection pool of each tab. @type {Map<string, http.Agent>} */
 const agents = new Map();
 /** @type {Phone[]} */
@@ -23,6 +25,8 @@ let isChatting = false;
 const writes = [];
 /** @type {string[]} */
 const errors = [];
+/** Every request so far. @type {{ method: string, path: string, body: string }[]} */
+const requests = [];
 const now = () => Date.now() / 1000;
 
 /**
@@ -33,11 +37,14 @@ const now = () => Date.now() / 1000;
  */
 function fetchAsPhone(path, { method = "GET", headers, body, signal }) {
   const agent = agents.get(headers["X-Coreto-Tab"]);
+  requests.push({ method, path: new URL(path, address).pathname, body: body ?? "" });
   return new Promise((resolve, reject) => {
     const options = { method, agent, signal, headers: { ...headers, Origin: address.origin } };
     http
       .request(new URL(path, address), options)
-      .on("response", (reply) => resolve(new Response(Readable.toWeb(reply), { status: reply.statusCode })))
+      .on("response", (reply) =>
+        resolve(new Response(Readable.toWeb(reply), { status: reply.statusCode, headers: reply.headers })),
+      )
       .on("error", reject)
       .end(body);
   });
@@ -63,9 +70,42 @@ class Phone {
     agents.set(this.link.headers["X-Coreto-Tab"], agent);
   }
 
-  async enter() {
-    this.check(await this.talk.enter(this.user));
+  /** Follow the invitation link: download the page, and then the script and style sheet that it names. */
+  async loadPage() {
+    const page = await this.download(address.pathname);
+    const files = page.match(/files\/[\w.]+\.(?:js|css)/g) ?? [];
+    await Promise.all(files.map((file) => this.download(file)));
+    this.link.open();
+  }
+
+  /** @param {string} path */
+  async download(path) {
+    const reply = await fetchAsPhone(path, { headers: { ...this.link.headers, "Accept-Encoding": "gzip, deflate" } });
+    if (!reply.ok) errors.push(`${path}: status ${reply.status}`);
+    const body = Buffer.from(await reply.arrayBuffer());
+    return (reply.headers.has("Content-Encoding") ? unzipSync(body) : body).toString();
+  }
+
+  /** @param {boolean} protect whether "Protect my name" stays ticked, as it is by default */
+  async enter(protect) {
+    this.talk.user = "";
+    await this.loadPage();
+    while (this.talk.lobby.health === "unknown") await sleep(50); // typing a name takes longer than that
+    let answer = await this.talk.enter(this.user, { protect });
+    if (answer.rule === "names_many") answer = await this.talk.enter(this.user); // the button that the form offers
+    if (!this.check(answer).error) await this.waitForMessages();
+  }
+
+  /** Open the link in a browser that remembers the name and its code. */
+  async comeBack() {
+    this.talk.user = this.user;
+    await this.loadPage();
+    await this.waitForMessages();
+  }
+
+  async waitForMessages() {
     while (this.talk.user && !this.talk.stretch.isLoaded) await sleep(50);
+    if (!this.talk.user) errors.push(`logged out: ${this.talk.notice}`);
   }
 
   async scrollBack() {
@@ -78,12 +118,16 @@ class Phone {
       const nextAt = Date.now() + 2 * Math.random() * WRITE_PAUSE_MS;
       while (isChatting && Date.now() < nextAt) await sleep(200);
       if (!isChatting) return;
-      const text = `${this.user} ${count}`;
-      const began = now();
-      this.talk.seeEnd();
-      const answer = this.check(await this.talk.write(this.talk.place, text));
-      writes.push({ text, began, ended: now(), is_stored: !answer.error });
+      await this.say(`${this.user} ${count}`);
     }
+  }
+
+  /** @param {string} text */
+  async say(text) {
+    const began = now();
+    this.talk.seeEnd();
+    const answer = this.check(await this.talk.write(this.talk.place, text));
+    writes.push({ text, began, ended: now(), is_stored: !answer.error });
   }
 
   /** @param {{ error?: string }} answer */
@@ -97,12 +141,18 @@ class Phone {
 const together = async (act) => void (await Promise.all(phones.map(act)));
 
 const commands = {
-  /** @param {{ user: string, host: string }[]} students */
-  connect(students) {
+  /** @param {string} invitation @param {{ user: string, host: string }[]} students */
+  invite(invitation, students) {
+    address = new URL(invitation);
     phones = students.map((student) => new Phone(student));
-    for (const phone of phones) phone.link.open();
   },
-  enter: () => together((phone) => phone.enter()),
+  /** @param {boolean} protect */
+  enter: (protect) => together((phone) => phone.enter(protect)),
+  return: () => together((phone) => phone.comeBack()),
+  leave: () => phones.forEach((phone) => phone.link.close()),
+  /** @param {string} text */
+  say: (text) => together((phone) => phone.say(text)),
+  requests: () => requests,
   scroll: () => together((phone) => phone.scrollBack()),
   search: () =>
     together(async (phone, number) =>
@@ -115,7 +165,7 @@ const commands = {
   async stop() {
     isChatting = false;
     await together((phone) => phone.chatting);
-    return { writes, errors };
+    return { writes: writes.splice(0), errors: errors.splice(0) };
   },
   screens: () => phones.map(({ talk }) => [talk.place, talk.stretch.messages.map((message) => message.text)]),
 };
