@@ -87,9 +87,9 @@ def work_through(title, folder):
 @pytest.mark.parametrize(
     "title",
     marked(
-        [title for title in SECTIONS if title != "A lens"],
+        [title for title in SECTIONS if title != "A tab in the web interface"],
         pytest.mark.nightly("starts pytest or a check; CI follows the other recipes"),
-        only=["Running the tests", "A rule of the check"],
+        only=["Running the tests", "A checker rule"],
     ),
 )
 def test_exercise_prints_what_the_page_shows(title, tmp_path):
@@ -97,7 +97,7 @@ def test_exercise_prints_what_the_page_shows(title, tmp_path):
 
 
 def test_lens_of_the_recipe_follows_the_playhead(browser, tmp_path):
-    work_through("A lens", tmp_path)
+    work_through("A tab in the web interface", tmp_path)
     with tab(browser, (tmp_path / "run.html").as_uri()) as page:
         page.get_by_text("Alive", exact=True).click()
         go_to_end(page)
