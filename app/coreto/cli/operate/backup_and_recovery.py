@@ -136,7 +136,7 @@ def _old_cluster_warning() -> str:
 
 def _restore(options: argparse.Namespace, data: Path) -> int:
     _require_new_cluster_flag(options)
-    bootstrap_records, last_index = restore(Path(options.source), data, ProgressPrinter())
+    bootstrap_records, last_index = restore(Path(options.source), data, ProgressPrinter(), say)
     if absent_names := absent_voters(read_manifest(Path(options.source)), data, is_restored=True):
         say(_incomplete_copy_warning(absent_names))
     say(_old_cluster_warning())

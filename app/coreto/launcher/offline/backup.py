@@ -8,25 +8,31 @@ later writes.
     backup.json          the kind of backup, and the end of each log; written last, so a partial backup has none
     servers/s1/server.db …
 
-A restored folder is a new cluster, which begins with the best log. `store.copies` explains why it must be a new one.
+A restored folder is a new cluster, which begins with the best intact log. `store.copies` explains why it must be a
+new one.
 """
 
 from __future__ import annotations
 
+import os
 import shutil
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
 import msgspec
 
+from coreto.launcher.data.deletion import delete_file
 from coreto.launcher.data.folder import (
     BACKUP_MANIFEST,
     DataFolder,
     FolderError,
 )
 from coreto.launcher.data.folder_contents import read_contents
+from coreto.launcher.data.ownership import is_system_file
+from coreto.launcher.offline.backup_copies import choose_copy
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     refuse_blank_lab,
@@ -39,7 +45,7 @@ from coreto.store.files import make_folder, move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
 from coreto.wire.codec import MALFORMED
-from coreto.wire.log import Epoch
+from coreto.wire.log import Epoch, Position
 
 FORMAT = 1
 """The backup layout version; newer ones are refused."""
@@ -58,6 +64,10 @@ class BackedUpServer(msgspec.Struct, frozen=True):
     last: int
     """The index of the server's last entry; `counter` and `replica` are the epoch of that entry."""
 
+    @property
+    def end(self) -> Position:
+        return Position(Epoch(self.counter, self.replica), self.last)
+
 
 class Manifest(msgspec.Struct, frozen=True):
     """The contents of `backup.json`."""
@@ -73,7 +83,7 @@ class Manifest(msgspec.Struct, frozen=True):
     @property
     def best(self) -> BackedUpServer:
         """The server whose log is most up to date."""
-        return max(self.servers, key=lambda server: (Epoch(server.counter, server.replica), server.last))
+        return max(self.servers, key=lambda server: server.end)
 
 
 def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, list[str]]:
@@ -146,20 +156,31 @@ def write_manifest(backup: Path, manifest: Manifest) -> None:
     write_whole(backup / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
 
 
-def restore(source: Path, data: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
+def restore(
+    source: Path, data: Path, progress: Progress, notify: Callable[[str], None] = lambda message: None
+) -> tuple[list[BootstrapRecord], int]:
     """Create a new cluster in the empty folder `data` from a backup; return its servers and the length of their log.
+    `notify` reports damaged copies.
 
     If this raises `FolderError` or `StoreError`, `data` is unchanged.
     """
     manifest = read_manifest(source)
-    best_file = source / _SERVERS / manifest.best.folder / FILE_NAME
-    if not best_file.is_file():
-        raise FolderError(_("The file {file} is missing: choose another backup.", file=best_file))
-    if manifest.single:
-        with _StagedFolder(data) as staging:
-            return populate(staging, best_file, progress, single=True)
+    ends = {source / _SERVERS / server.folder / FILE_NAME: server.end for server in manifest.servers}
+    with _StagedFolder(data) if manifest.single else _staged_servers(data) as staging:
+        chosen = choose_copy(ends, scratch=staging if manifest.single else staging / "s1")
+        new_cluster = populate(staging, chosen.file, progress, single=manifest.single)
+    for notice in chosen.notices:
+        notify(notice)
+    return new_cluster
+
+
+@contextmanager
+def _staged_servers(data: Path) -> Iterator[Path]:
+    """Lock a data folder that has no servers, and yield its staging folder. At the end, move the new servers into
+    place; after an error, remove what was created."""
     folder = DataFolder(data)
-    # `take` locks the folder. The new servers are built in its staging folder, and moved into place at the end.
+    is_new = not os.path.lexists(data)
+    had_lock_file = os.path.lexists(folder.lock_file)
     if not folder.take():
         raise FolderError(
             _("A running cluster is using the folder {folder}: choose another folder with --data.", folder=data)
@@ -173,9 +194,8 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Bootstra
                     folder=data,
                 )
             )
-        new_cluster = populate(folder.clear_staging(), best_file, progress, single=False)
+        yield folder.clear_staging()
         folder.replace_servers()
-        return new_cluster
     except OSError as error:
         raise FolderError(
             _("The folder {folder} cannot be used ({error}): choose another.", folder=data, error=error.strerror)
@@ -183,6 +203,11 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Bootstra
     finally:
         folder.clear_staging()
         folder.release()
+        with suppress(OSError):
+            if not had_lock_file and not folder.server_folders():
+                delete_file(folder.lock_file)
+                if is_new:
+                    data.rmdir()
 
 
 def read_manifest(source: Path) -> Manifest:
@@ -209,20 +234,24 @@ def read_manifest(source: Path) -> Manifest:
 
 
 class _StagedFolder:
-    """Creates a folder under a temporary name, and renames it at the end. An existing folder is replaced only if it is
-    empty."""
+    """Fills a new or empty folder through a temporary one, so that a failure leaves it unchanged.
+
+    A new folder appears in one rename. An existing one may be a mount point, which can't be replaced and is on another
+    disk than its parent. So the temporary folder is inside it, and its entries are moved up.
+    """
 
     def __init__(self, target: Path) -> None:
         self._target = target
 
     def __enter__(self) -> Path:
         try:
-            if self._target.exists() and any(self._target.iterdir()):
+            if self._target.exists() and not all(is_system_file(entry.name) for entry in self._target.iterdir()):
                 raise FolderError(
                     _("The folder {folder} is not empty and was left unchanged: choose another.", folder=self._target)
                 )
-            make_folder(self._target.parent)
-            self._staging = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=self._target.parent))
+            parent = self._target if self._target.exists() else self._target.parent
+            make_folder(parent)
+            self._staging = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=parent))
         except OSError as error:
             raise self._unusable_error(error) from None
         return self._staging
@@ -238,10 +267,14 @@ class _StagedFolder:
 
     def _move_into_place(self) -> None:
         sync_directory(self._staging)
-        if self._target.exists():
-            self._target.rmdir()
-        move(self._staging, self._target)
-        sync_directory(self._target.parent)
+        if self._staging.parent != self._target:
+            move(self._staging, self._target)
+            sync_directory(self._target.parent)
+            return
+        # The manifest goes last, because it marks a backup as complete.
+        for entry in sorted(self._staging.iterdir(), key=lambda entry: entry.name == BACKUP_MANIFEST):
+            move(entry, self._target / entry.name)
+            sync_directory(self._target)
 
     def _unusable_error(self, error: OSError) -> FolderError:
         return FolderError(
