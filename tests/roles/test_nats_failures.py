@@ -1,6 +1,7 @@
 """Logins, lost messages and failed requests, with a NATS server in memory."""
 
 import asyncio
+import random
 import ssl
 import threading
 from contextlib import closing, contextmanager
@@ -9,14 +10,17 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 from nats.errors import ConnectionClosedError, Error, MaxPayloadError
+from nats.js.api import ClusterInfo, PeerInfo
 from nats.js.errors import APIError
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.net.sockets import make_context, receive_all
-from coreto.roles import nats_api
+from coreto.roles import nats_api, nats_sizes, nats_stream
 from coreto.roles.nats_offline import RUNNING, NoStreamError, RetryLimits, Stream
 from coreto.roles.nats_problems import ProblemReport
+from coreto.roles.nats_rotation import ServerRotation
 from coreto.roles.nats_stream import StreamLink, StreamMessage
+from coreto.wire.log import is_intact
 from tests.support.fake_nats import URLS, nats
 from tests.support.logs import batches
 from tests.support.waiting import STATE_SECONDS, wait_until
@@ -146,6 +150,80 @@ def test_reading_goes_on_with_a_new_connection_after_a_lost_one(nats):
     assert [each.is_closed for each in nats.connections] == [True] * 3, "to describe, to read, and to read again"
 
 
+def peers(*seconds_since_contact):
+    return [
+        PeerInfo(f"n{number}", current=bool(seconds), active=int(seconds * 1e9))
+        for number, seconds in enumerate(seconds_since_contact, 2)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("cluster", "code"),
+    [
+        pytest.param(ClusterInfo("n1", replicas=peers(0.5, 60)), "stream_older", id="leader with a quorum"),
+        pytest.param(ClusterInfo("n1", replicas=peers(3.5, 3.5)), "stream_silent", id="isolated leader"),
+        pytest.param(ClusterInfo("n1", replicas=peers(0, 0)), "stream_silent", id="leader that met no peer"),
+        pytest.param(ClusterInfo("n1", replicas=peers(1, 9, 9, 9)), "stream_silent", id="two of five"),
+        pytest.param(ClusterInfo("n2", replicas=peers(0.5, 0.5)), "stream_silent", id="follower"),
+        pytest.param(ClusterInfo(None, replicas=peers(0.5, 0.5, 0.5)), "stream_silent", id="no leader"),
+    ],
+)
+def test_only_a_leader_with_a_quorum_can_show_that_messages_are_lost(nats, cluster, code):
+    nats.bodies, nats.cluster = bodies(2), cluster
+    stream = Stream(URLS, "c1", RetryLimits({}, otherwise=0.0), lambda: None)
+    assert problem_of(stream.describe, [bookmark_at(3)])[0] == code
+
+
+def test_nats_server_that_has_lost_its_own_copy_does_not_show_that_the_stream_is_lost(nats):
+    nats.has_stream = False
+    nats.failures["get_msg"] = [APIError(err_code=10008, description="JetStream system temporarily unavailable")]
+    stream = Stream(URLS, "c1", RetryLimits({}, otherwise=0.0), lambda: None)
+    assert problem_of(stream.describe, [bookmark_at(3)])[0] == "stream_silent"
+
+
+def test_start_tries_the_next_nats_server_if_one_does_not_answer(nats):
+    nats.failures["stream_info"] = [TimeoutError()]
+    urls = ["nats://127.0.0.1:1", "nats://127.0.0.1:2"]
+    offline(urls).describe([])
+    assert sorted(each.urls[0] for each in nats.connections) == urls
+
+
+def test_announced_server_gets_its_turn_with_the_login_and_certificate_name_of_the_known_one(nats):
+    nats.announced_urls = ["tls://127.0.0.1:2"]
+    servers = ServerRotation(["tls://ana:one@localhost:1"], nats_api.LatestError())
+    connections = [asyncio.run(servers.connect_to_next()) for _turn in range(3)]
+    assert [each.urls for each in connections] == [["tls://localhost:1"], ["tls://127.0.0.1:2"], ["tls://localhost:1"]]
+    assert {(each.options["password"], each.options["tls_hostname"]) for each in connections} == {("one", "localhost")}
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_moved_log_is_split_into_messages_that_the_stream_accepts(nats, seed):
+    chance = random.Random(seed)
+    log = batches(*(chance.randint(1, 30) for _batch in range(8)))
+    nats.max_msg_size = chance.randint(300, 3000)
+    offline().write([tuple(log[:5]), tuple(log[5:])])
+    assert max(map(len, nats.bodies)) + len("NATS/1.0\r\nNats-Expected-Last-Sequence: 999\r\n\r\n") <= nats.max_msg_size
+    entries, chain = [], 0
+    for batch in (batch for body in nats.bodies for batch in nats_api.batches_of(body)):
+        assert batch.first == len(entries) + 1
+        assert is_intact(batch, chain)
+        entries, chain = entries + batch.entries(), batch.chain
+    assert entries == [entry for batch in log for entry in batch.entries()]
+
+
+@pytest.mark.parametrize(("bytes_per_second", "most_at_once"), [(1e9, nats_api.FETCHED_MAX), (1e5, 2)])
+def test_fetches_are_as_large_as_the_link_allows(monkeypatch, bytes_per_second, most_at_once):
+    async def fetch(_stream, _name, _after, count, direct):
+        clock.now += count * 100_000 / bytes_per_second
+        return [bytes(100_000)] * count
+
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(nats_api, "fetch", fetch)
+    monkeypatch.setattr(nats_sizes, "time", clock)
+    fetcher = nats_sizes.Fetcher("log")
+    assert max(len(asyncio.run(fetcher.fetch(None, after, direct=True))) for after in range(30)) == most_at_once
+
+
 # The link of a running server. The test is the server's thread.
 
 
@@ -181,6 +259,25 @@ def test_link_connects_again_after_a_failure(nats, context, method):
     with linked(context) as (link, _socket):
         assert received(link, StreamMessage, 2) == messages(2)
     assert not nats.failures[method]
+
+
+def test_link_leaves_a_nats_server_that_answers_checks_but_stores_nothing(nats, context, monkeypatch):
+    monkeypatch.setattr(nats_stream, "STALL_SECONDS", 0.05)
+    nats.failures["publish"] = [TimeoutError()]
+    with linked(context) as (link, _socket):
+        link.append(0, (LOG[0],))
+        wait_until(lambda: len(nats.connections) > 1 and nats.connections[0].is_closed, "it connects again")
+
+
+def test_link_keeps_its_connection_while_no_other_can_be_made(nats, context, monkeypatch):
+    monkeypatch.setattr(nats_stream, "STALL_SECONDS", 0.05)
+    with linked(context) as (link, _socket):
+        wait_until(lambda: nats.connections, "it connects")
+        nats.is_down, nats.cluster = True, ClusterInfo(None, replicas=peers(9, 9, 9))
+        nats.failures["connect"] = [ConnectionRefusedError()]
+        wait_until(lambda: not nats.failures["connect"], "it tries another NATS server")
+        nats.bodies = bodies(1)
+        assert received(link, StreamMessage) == messages(1)
 
 
 def test_only_the_newest_append_waits_for_a_connection(nats, context):

@@ -3,8 +3,10 @@
 import asyncio
 from collections import defaultdict
 from types import SimpleNamespace
+from urllib.parse import urlparse
 
 import pytest
+from nats.aio.client import ServerVersion
 from nats.js.errors import NotFoundError
 
 from coreto.roles import nats_api, nats_offline, nats_stream
@@ -22,6 +24,11 @@ class FakeNats:
         """The messages in order; None for a deleted one."""
         self.has_stream = True
         self.is_down = False
+        self.max_msg_size = -1
+        self.version = "2.10.27"
+        self.cluster = None
+        """What the answering server knows about the stream's leader and its peers."""
+        self.announced_urls = []
         self.failures = defaultdict(list)
         """By the name of a method: the errors that its next calls raise."""
         self.connections = []
@@ -36,7 +43,8 @@ class FakeNats:
         if not self.has_stream:
             raise NotFoundError
         state = SimpleNamespace(last_seq=len(self.bodies), messages=len(self.bodies) - self.bodies.count(None))
-        return SimpleNamespace(state=state, config=SimpleNamespace(allow_direct=True))
+        config = SimpleNamespace(allow_direct=True, max_msg_size=self.max_msg_size)
+        return SimpleNamespace(state=state, config=config, cluster=self.cluster)
 
     async def add_stream(self, name, **_config):
         self.fail_if_planned("add_stream")
@@ -57,12 +65,14 @@ class FakeNats:
 
 
 class FakeConnection:
-    """Stands for the library's `Client`. Its subscriptions are silent, so a reader has to fetch each message."""
+    """Stands for `PatientClient`. Its subscriptions are silent, so a reader has to fetch each message."""
 
     def __init__(self, server):
         self._server = server
         self.is_connected = False
-        self.stats = {"reconnects": 0}
+        self.connected_server_version = ServerVersion(server.version)
+        self.max_payload = 1024**2
+        self.discovered_servers = list(map(urlparse, server.announced_urls))
 
     async def connect(self, urls, error_cb, **options):
         self._server.fail_if_planned("connect")
@@ -78,12 +88,20 @@ class FakeConnection:
     def jetstream(self, timeout):
         return self._server
 
+    async def wait_for(self, answer, _seconds):
+        return answer.done()
+
+    async def wait_for_queued(self):
+        """Nothing is ever on its way."""
+
     def new_inbox(self):
         return "inbox"
 
     async def subscribe(self, _subject, cb=None):
         self._server.fail_if_planned("subscribe")
-        return SimpleNamespace(next_msg=lambda seconds: asyncio.wait_for(asyncio.Event().wait(), seconds))
+        return SimpleNamespace(
+            pending_msgs=0, next_msg=lambda seconds: asyncio.wait_for(asyncio.Event().wait(), seconds)
+        )
 
     async def publish(self, name, body, _reply_subject, headers):
         await self._server.publish(name, body, headers)
@@ -93,7 +111,7 @@ class FakeConnection:
 def nats(monkeypatch):
     """The server that every connection to NATS reaches."""
     server = FakeNats()
-    monkeypatch.setattr(nats_api, "Client", lambda: FakeConnection(server))
+    monkeypatch.setattr(nats_api, "PatientClient", lambda: FakeConnection(server))
     monkeypatch.setattr(nats_offline, "RETRY_SECONDS", 0.0)
     monkeypatch.setattr(nats_stream, "RETRY_SECONDS", 0.005)
     monkeypatch.setattr(nats_stream, "QUIET_SECONDS", 0.005)

@@ -6,7 +6,8 @@ use this module through `nats_stream`, and the launcher through `nats_offline`.
 
 NATS elects one of its own servers as the *leader* of a stream; that is not Coreto's coordinator. Only the leader is
 sure to have the last message. A *direct* read may be answered by any NATS server with a copy, even one that is behind.
-So messages are fetched directly, but `inspect` asks the leader before it reports a message as missing.
+So messages are fetched directly, but `inspect` asks the leader before it reports a message as missing. It also checks
+who has answered, because a NATS server that is cut off from the others describes its own stale copy.
 
 A problem is returned as a `Sentence` with a code such as "stream_gap". Its text is in `texts.error_sentences`.
 """
@@ -14,23 +15,24 @@ A problem is returned as a `Sentence` with a code such as "stream_gap". Its text
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import os
 import ssl
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 from urllib.parse import unquote
 
 import msgspec
 import nats
-from nats.aio.client import Client
 from nats.js import JetStreamContext
 from nats.js.api import DiscardPolicy, RePublish, StorageType, StreamInfo
 from nats.js.errors import APIError, NotFoundError
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.net.nats_address import split_address, without_logins
+from coreto.roles.nats_client import PatientClient, close
 from coreto.texts import Sentence
 from coreto.texts.user_text import excerpt
 from coreto.wire.codec import MALFORMED
@@ -39,7 +41,10 @@ from coreto.wire.log import Batch
 REPLICAS = 3
 """Copies of the stream, each on a different NATS server."""
 ANSWER_SECONDS = 1.0
-"""Maximum wait for a reply from NATS."""
+"""Maximum wait for a reply from NATS, apart from its time on the link (see `nats_client`)."""
+CONTACT_SECONDS = 3.0
+"""A leader is trusted only if it has heard from a majority this recently. It sends a heartbeat every second, and the
+others elect a new leader after 4 s without one. NATS itself takes up to 20 s to depose an isolated leader."""
 RETRY_SECONDS = 0.1
 """Seconds before a retry."""
 FETCHED_MAX = 32
@@ -67,6 +72,13 @@ TRANSIENT_ERRORS = frozenset({10008, 10071, 10164})
 """Error codes of NATS after which an append is simply repeated: no leader yet, or a newer message in the stream."""
 
 
+class StaleAnswerError(nats.errors.Error):
+    """Raised if an answer comes from a NATS server that may lack the stream's latest messages."""
+
+    def __str__(self) -> str:
+        return "no leader with a quorum"
+
+
 class LatestError:
     """Keeps the latest error of a connection. The library reports the cause of a failure only to a callback."""
 
@@ -77,7 +89,7 @@ class LatestError:
         self.latest = error
 
 
-async def connect(urls: Sequence[str], errors: LatestError | None = None, **options: Any) -> Client:  # noqa: ANN401
+async def connect(urls: Sequence[str], errors: LatestError | None = None, **options: Any) -> PatientClient:  # noqa: ANN401
     """Connect to NATS; raise one of the errors in `NATS_ERRORS` if that fails. There are three ways to log in:
 
     - The addresses have no login: use the files that NATS's own tools also use (`LOGIN_FILES`), if there are any.
@@ -103,7 +115,9 @@ async def connect(urls: Sequence[str], errors: LatestError | None = None, **opti
         raise nats.errors.Error(repr(error)) from None
 
 
-async def _open_with_login(servers: list[str], login: str, options: dict[str, Any], errors: LatestError) -> Client:
+async def _open_with_login(
+    servers: list[str], login: str, options: dict[str, Any], errors: LatestError
+) -> PatientClient:
     """Connect with a login. `p%40ss` may be the URL escape of the password `p@ss`, or the password itself. So try the
     decoded login first, and then the literal one."""
     decoded = _login_options(login, decode=True)
@@ -114,7 +128,7 @@ async def _open_with_login(servers: list[str], login: str, options: dict[str, An
     return await _open(servers, options | literal, errors)
 
 
-async def _connect_if_accepted(servers: list[str], options: dict[str, Any], errors: LatestError) -> Client:
+async def _connect_if_accepted(servers: list[str], options: dict[str, Any], errors: LatestError) -> PatientClient:
     """Connect, but fail at the first refusal, even if `options` ask to try for ever."""
     single_attempt = {**options, "allow_reconnect": False, "max_reconnect_attempts": 1}
     trial_connection = await _open(servers, single_attempt, errors)
@@ -125,20 +139,14 @@ async def _connect_if_accepted(servers: list[str], options: dict[str, Any], erro
     return await _open(servers, options, errors)
 
 
-async def _open(servers: list[str], options: dict[str, Any], errors: LatestError) -> Client:
-    connection = Client()
+async def _open(servers: list[str], options: dict[str, Any], errors: LatestError) -> PatientClient:
+    connection = PatientClient()
     try:
         await connection.connect(servers, error_cb=errors.record, **options)
     except BaseException:
         await close(connection)  # the library leaves the socket of a refused login open
         raise
     return connection
-
-
-async def close(connection: Client) -> None:
-    """Close a connection, without waiting long for a server that does not reply."""
-    with suppress(Exception):  # the library also fails in other ways if it has never been connected
-        await asyncio.wait_for(connection.close(), ANSWER_SECONDS)
 
 
 def _login_file_options() -> dict[str, str]:
@@ -206,6 +214,23 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
                 raise
 
 
+async def update_metadata(connection: PatientClient, name: str, metadata: Mapping[str, str]) -> None:
+    """Add to the stream's metadata. Raise one of the errors in `NATS_ERRORS` if that fails."""
+
+    async def call(operation: str, request: bytes = b"") -> Any:  # noqa: ANN401
+        reply = json.loads(
+            (await connection.request(f"$JS.API.STREAM.{operation}.{name}", request, ANSWER_SECONDS)).data
+        )
+        if "error" in reply:
+            raise APIError.from_error(reply["error"])
+        return reply
+
+    # An update replaces the whole configuration, and the library's `update_stream` drops settings that it doesn't know.
+    config = (await call("INFO"))["config"]
+    config["metadata"] = {**(config.get("metadata") or {}), **metadata}
+    await call("UPDATE", json.dumps(config).encode())
+
+
 def _lacks_servers(error: BaseException) -> bool:
     """Whether NATS cannot place a stream because servers are missing. Only the description tells this from a lack of
     space, as in "no suitable peers for placement, insufficient storage"."""
@@ -241,7 +266,7 @@ async def inspect(
     stream: JetStreamContext, name: str, bookmark: Bookmark, *, thorough: bool = True
 ) -> tuple[Sentence | None, StreamInfo | None]:
     """Compare the stream with what a server has read. Return what is wrong, if anything, and the description of the
-    stream, if it exists. Raise one of the errors in `NATS_ERRORS` if NATS does not answer.
+    stream, if it exists. Raise one of the errors in `NATS_ERRORS` if NATS does not answer, or only a stale copy does.
 
     `thorough`: also compare the contents of the server's last message. The problems are:
 
@@ -256,7 +281,12 @@ async def inspect(
     try:
         info = await stream.stream_info(name)
     except NotFoundError:
+        # A NATS server without a leader says this too, if it has lost its own copy. It would refuse to read a message.
+        if await _read_from_leader(stream, name, max(1, bookmark.stream_seq)) is not None:
+            raise StaleAnswerError from None
         return Sentence("stream_missing", {"stream": name}), None
+    if not _is_from_current_leader(info):
+        raise StaleAnswerError
     # Both are numbers of the stream's messages, not log indexes. In the sentences, `place` is such a number too.
     last_seq = info.state.last_seq
     read_seq = bookmark.stream_seq
@@ -277,6 +307,18 @@ async def inspect(
     if lost_count:
         return Sentence("stream_incomplete", {"stream": name, "count": lost_count}), info
     return None, info
+
+
+def _is_from_current_leader(info: StreamInfo) -> bool:
+    """Whether a description comes from a leader that can't have been replaced yet."""
+    if info.cluster is None or not info.cluster.replicas:  # there is only one copy
+        return True
+    peers = info.cluster.replicas  # without the server that answers, if that knows a leader
+    if not info.cluster.leader or any(peer.name == info.cluster.leader for peer in peers):
+        return False
+    # `active` is the time since the last contact in nanoseconds. It is 0 if there was none, or one in this clock tick.
+    contact_count = sum(peer.active < CONTACT_SECONDS * 1e9 if peer.active else bool(peer.current) for peer in peers)
+    return 2 * (contact_count + 1) > len(peers) + 1
 
 
 async def _differs_at_bookmark(stream: JetStreamContext, name: str, bookmark: Bookmark) -> bool:

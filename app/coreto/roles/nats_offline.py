@@ -10,17 +10,21 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple, TypeVar
 from zlib import crc32
 
 import msgspec
-from nats.aio.client import Client
 from nats.js import JetStreamContext
 from nats.js.api import StreamInfo
 
-from coreto.core.consensus.stream import Bookmark
+from coreto.core.consensus.retransmission import MessageSize
+from coreto.core.consensus.stream import MESSAGE_BYTES_MAX, Bookmark
 from coreto.roles import nats_api as api
-from coreto.roles.nats_api import ANSWER_SECONDS, FETCHED_MAX, NATS_ERRORS, RETRY_SECONDS
+from coreto.roles.nats_api import ANSWER_SECONDS, NATS_ERRORS, RETRY_SECONDS
+from coreto.roles.nats_client import PatientClient, close
+from coreto.roles.nats_rotation import ServerRotation
+from coreto.roles.nats_sizes import Fetcher, body_bytes_max, split_message
 from coreto.texts import ExplainedError, Sentence
 from coreto.wire.log import Batch
 
@@ -61,7 +65,10 @@ class Stream:
         self._retry_limits = retry_limits
         self._check = check
         self._errors = api.LatestError()
-        self._connection: Client | None = None
+        self._servers = ServerRotation(urls, self._errors)
+        self._connection: PatientClient | None = None
+        self.nats_version: tuple[int, int, int] | None = None
+        """The version of the NATS server that was used last, if known."""
 
     def describe(self, bookmarks: Iterable[Bookmark], *, may_create: bool = False) -> StreamInfo:
         """Check the stream against the bookmarks of the servers, and return its description.
@@ -87,16 +94,35 @@ class Stream:
 
         return self._run(lambda: self._with_retries(compare))
 
+    def update_metadata(self, metadata: Mapping[str, str]) -> None:
+        """Add to the stream's metadata."""
+
+        async def update(_stream: JetStreamContext) -> None:
+            assert self._connection is not None
+            await api.update_metadata(self._connection, self._name, metadata)
+
+        self._run(lambda: self._with_retries(update))
+
     def write(self, messages: Iterable[tuple[Batch, ...]]) -> int:
         """Store a whole log in a new stream, and read it back to check it. Return the number of the last message."""
 
         async def write() -> int:
-            await self._with_retries(lambda stream: api.create(stream, self._name))
+            info = await self._with_retries(lambda stream: api.create(stream, self._name))
+            size = MessageSize(MESSAGE_BYTES_MAX, is_local=False)
             checksums: list[int] = []
+            chain = 0
             for batches in messages:
-                body = msgspec.msgpack.encode(batches)
-                await self._store(after=len(checksums), body=body)
-                checksums.append(crc32(body))
+                rest = batches
+                while rest:
+                    assert self._connection is not None
+                    bytes_max = min(size.limit, body_bytes_max(self._connection, info))
+                    fitting_batches, rest = split_message(rest, chain, bytes_max)
+                    chain = fitting_batches[-1].chain
+                    body = msgspec.msgpack.encode(fitting_batches)
+                    size.on_full_message_sent(len(checksums), time.monotonic())
+                    await self._store(after=len(checksums), body=body)
+                    size.on_received(len(checksums), time.monotonic())
+                    checksums.append(crc32(body))
 
             def compare(number: int, body: bytes) -> None:
                 if number > len(checksums) or crc32(body) != checksums[number - 1]:
@@ -121,10 +147,11 @@ class Stream:
     async def _read(self, after: int, last: int, on_body: Callable[[int, bytes], None], *, direct: bool) -> None:
         """Pass on the messages that follow `after`, until `last` is reached. `direct`: whether any NATS server with a
         copy may answer, and not only the stream's leader."""
+        fetcher = Fetcher(self._name)
 
         async def fetch(stream: JetStreamContext) -> list[bytes]:
             try:
-                return await api.fetch(stream, self._name, after, FETCHED_MAX, direct=direct)
+                return await fetcher.fetch(stream, after, direct=direct)
             except NATS_ERRORS:  # find out whether the message is lost, or NATS only failed to answer
                 problem, _info = await api.inspect(stream, self._name, Bookmark(after), thorough=False)
                 if problem is not None and problem.code == "stream_gap":
@@ -155,7 +182,7 @@ class Stream:
             finally:
                 connection, self._connection = self._connection, None
                 if connection is not None:
-                    await api.close(connection)
+                    await close(connection)
 
         return asyncio.run(run())
 
@@ -169,6 +196,8 @@ class Stream:
                 reason = error.reason
             except NATS_ERRORS as error:
                 reason = api.explain_failed_request(self._name, error, self._errors)
+            if reason.code == "stream_silent" and self._connection is not None:
+                await close(self._connection)  # this NATS server may be cut off from the others, so try the next
             self._check()
             first_seen_at.setdefault(reason.code, time.monotonic())
             waited = time.monotonic() - first_seen_at[reason.code]
@@ -180,11 +209,17 @@ class Stream:
         """Return the JetStream API of a working connection; connect first if there is none."""
         if self._connection is None or not self._connection.is_connected:
             if self._connection is not None:
-                await api.close(self._connection)
-            self._errors.latest = None
-            options = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": RETRY_SECONDS}
-            try:
-                self._connection = await api.connect(self._urls, self._errors, **options)
-            except NATS_ERRORS as error:
-                raise NoStreamError(api.explain_no_connection(self._urls, self._errors.latest or error)) from None
+                await close(self._connection)
+            self._connection = await self._connect()
+            with suppress(ValueError):  # a custom build may have any text as its version
+                version = self._connection.connected_server_version
+                self.nats_version = (version.major, version.minor, version.patch)
         return self._connection.jetstream(timeout=ANSWER_SECONDS)
+
+    async def _connect(self) -> PatientClient:
+        """Try each NATS server once."""
+        for _attempt in range(len(self._servers)):
+            self._errors.latest = None
+            with suppress(*NATS_ERRORS):
+                return await self._servers.connect_to_next()
+        raise NoStreamError(api.explain_no_connection(self._urls, self._errors.latest))

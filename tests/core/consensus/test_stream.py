@@ -64,6 +64,35 @@ def test_entries_missing_from_the_stream_are_appended_again_at_the_same_position
     assert appended(a).after == 0
 
 
+def test_pause_between_appends_of_the_same_entries_doubles_up_to_a_limit(a):
+    a.others.clear()
+    pauses = []
+    for _retry in range(4):
+        began = a.time.now
+        while not any(isinstance(effect, AppendStream) for effect in a.others):
+            a.turn(0.01)
+        a.others.clear()
+        pauses.append(a.time.now - began)
+    assert pauses == pytest.approx([0.2, 0.4, 0.8, 0.8], abs=0.02)
+
+
+def test_appends_grow_while_they_are_stored_quickly_and_shrink_when_one_is_stuck(a):
+    def kilobytes():
+        return sum(len(batch.body) for batch in appended(a).batches) // 1000
+
+    establish(a)
+    for number in range(60):
+        a.ask(request("message", src="ana", dst="bia", message=f"{number:04}" * 1000))
+    sizes = []
+    for place in range(2, 6):
+        read(a, place, *appended(a).batches)
+        sizes.append(kilobytes())
+    a.wait(1.5)
+    sizes.append(kilobytes())
+    read(a, 6, *appended(a).batches)
+    assert [*sizes, kilobytes()] == [12, 20, 36, 68, 12, 12]  # each limit, and the message that reaches it
+
+
 def test_first_entry_of_a_coordinator_follows_the_last_entries_of_its_predecessor(a):
     late = make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0)
     read(a, 1, late)
@@ -145,6 +174,16 @@ def test_server_that_cannot_read_the_stream_does_not_run_for_coordinator_until_i
     assert a.plays(Role.ESTABLISHING)
 
 
+def test_coordinator_without_an_answer_from_nats_gives_way_at_the_next_write(a):
+    establish(a)
+    a.node.on_stream_trouble(Sentence("stream_silent"), a.time.now)
+    a.wait(1)
+    assert a.plays(Role.COORDINATOR)
+    a.ask(request("login", user="ana"))
+    a.wait(1)
+    assert a.plays(Role.FOLLOWER)
+
+
 def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     for trouble in (None, Sentence("stream_login")):
@@ -157,9 +196,10 @@ def test_coordinator_wakes_to_append_again(a):
     assert a.node.replica.deadline() <= a.time.now + APPEND_RETRY_INTERVAL
 
 
-def test_backlog_is_appended_in_messages_that_fit(a, monkeypatch):
+def test_backlog_is_appended_in_messages_that_fit(monkeypatch):
     monkeypatch.setattr(stream, "MESSAGE_BYTES_MAX", 1)
-    monkeypatch.setattr(stream, "ENTRIES_THAT_ALWAYS_FIT", 1)
+    a = Server("a", ("a",), rank=1, is_streamed=True)
+    a.turn()
     establish(a)
     a.ask(request("login", user="ana"))  # a session, and the login
     assert [(batch.first, batch.last) for batch in appended(a).batches] == [(2, 2)]

@@ -11,6 +11,9 @@ Elections stay as they are, but replication changes:
   epoch with a noop (an empty entry). If the stream refuses that because of newer messages, it reads these and appends
   the noop again.
 
+On a slow link, messages begin small and grow while they are stored quickly (R3 of `retransmission`). The pause before a
+retry doubles, and the driver holds a retry back while the previous copy is on its way (R1).
+
 A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
 refuses all messages of the old coordinator.
 
@@ -34,6 +37,7 @@ from coreto.core.consensus.election import Election
 from coreto.core.consensus.progress import Progress
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.replication import CoordinatorState
+from coreto.core.consensus.retransmission import MessageSize
 from coreto.core.consensus.send_schedule import SendSchedule
 from coreto.core.effects import AppendStream, Report
 from coreto.journal.events import StreamTrouble
@@ -42,17 +46,17 @@ from coreto.wire.log import POSITION_ZERO, Batch, Epoch, is_intact
 from coreto.wire.peer import Promise
 
 APPEND_RETRY_INTERVAL = 0.2
-"""Seconds until entries that have not appeared in the stream are appended again."""
+APPEND_RETRY_INTERVAL_MAX = 0.8
+"""Seconds until entries that have not appeared in the stream are appended again: at first, and at most. A longer pause
+would prolong each election of NATS."""
 STREAM_TIMEOUT = 10.0
 """A coordinator steps down if the stream stores nothing for this many seconds. JetStream needs up to 9 s to replace a
 server that stored the stream."""
 MESSAGE_BYTES_MAX = 900_000
-"""Maximum bytes of entries in one message. A NATS server accepts 1 MiB by default."""
-ENTRIES_THAT_ALWAYS_FIT = 128
-"""This many entries always fit into one message."""
+"""Maximum bytes of entries in one message. The driver sends fewer if NATS has a lower limit."""
 FATAL_PROBLEMS = frozenset({"stream_differs", "stream_gap"})
 """Problems after which a server can never follow the stream again."""
-READ_PROBLEMS = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older"})
+READ_PROBLEMS = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older", "stream_silent"})
 """Problems that keep a server from reading the stream for as long as they last."""
 
 
@@ -96,6 +100,8 @@ class StreamCoordinatorState(CoordinatorState):
         self._first_attempt_at = -inf
         self._last_attempt_at = -inf
         """The times of our first and our latest attempt to append entries after that message."""
+        self._retry_interval = APPEND_RETRY_INTERVAL
+        self._message_size = MessageSize(min(context.settings.batch_bytes, MESSAGE_BYTES_MAX), is_local=False)
 
     def advance_commit_index(self) -> None:
         """Do nothing: an entry is committed when we have read it from the stream."""
@@ -112,19 +118,28 @@ class StreamCoordinatorState(CoordinatorState):
         """Send heartbeats, and append the entries that are not in the stream yet."""
         super().flush(now)
         if self.stream_seq != self._appending_after:  # the stream has grown, so the next attempt is a first one
+            self._message_size.on_received(self.commit_index, now)
             self._first_attempt_at = now
             self._last_attempt_at = -inf
+            self._retry_interval = APPEND_RETRY_INTERVAL
         has_uncommitted_entries = self._log.last.index > self.commit_index
-        if has_uncommitted_entries and now >= self._last_attempt_at + APPEND_RETRY_INTERVAL:
+        if has_uncommitted_entries and now >= self._last_attempt_at + self._retry_interval:
+            if self._awaits_stream:
+                self._back_off()
             self._appending_after = self.stream_seq
             self._last_attempt_at = now
             # While we are behind, the attempt counts although nothing is sent, so `is_stalled` ends the wait.
             if not self.is_behind:
                 # The first argument is the compare and set: the message after which ours must come.
-                self._outbox.emit(AppendStream(self.stream_seq, self._next_message()))
+                self._outbox.emit(AppendStream(self.stream_seq, self._next_message(now)))
+
+    def _back_off(self) -> None:
+        if self._retry_interval == APPEND_RETRY_INTERVAL_MAX:
+            self._message_size.restart()  # the link may have become too slow for this message
+        self._retry_interval = min(2 * self._retry_interval, APPEND_RETRY_INTERVAL_MAX)
 
     def next_send_at(self) -> float:
-        retry_at = self._last_attempt_at + APPEND_RETRY_INTERVAL if self._awaits_stream else inf
+        retry_at = self._last_attempt_at + self._retry_interval if self._awaits_stream else inf
         return min(super().next_send_at(), retry_at)
 
     @property
@@ -132,11 +147,13 @@ class StreamCoordinatorState(CoordinatorState):
         """Whether entries are on their way to the stream."""
         return self._log.last.index > self.commit_index and self.stream_seq == self._appending_after
 
-    def _next_message(self) -> tuple[Batch, ...]:
+    def _next_message(self, now: float) -> tuple[Batch, ...]:
         """Return as many of the uncommitted entries as fit into one message of the stream."""
-        batches = self._log.read_range(self.commit_index, self._log.last.index)
-        if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES_MAX:
-            batches = self._log.read_range(self.commit_index, self.commit_index + ENTRIES_THAT_ALWAYS_FIT)
+        batches = self._log.read_range(self.commit_index, self._log.last.index, self._message_size.limit)
+        # Don't time a retry: the stream may store the earlier copy, which would make the link look fast.
+        is_first_attempt = now == self._first_attempt_at
+        if is_first_attempt and batches[-1].last < self._log.last.index:
+            self._message_size.on_full_message_sent(batches[-1].last, now)
         return batches
 
     def _entries_to_send(self, progress: Progress) -> tuple[Batch, ...]:
@@ -203,8 +220,11 @@ class StreamReplica(Replica):
             self.log.truncate(self.commit_index + 1, self.commit_index)
 
     def tick(self, now: float) -> None:
-        if self.coordinator_state is not None and self.coordinator_state.is_stalled(now):
-            self.become_follower(now, "stream_stalled")
+        if self.coordinator_state is not None:
+            # Another server may still reach the stream, so don't let writes wait for the timeout.
+            is_blocked = self._is_unreadable and self.log.last.index > self.commit_index
+            if is_blocked or self.coordinator_state.is_stalled(now):
+                self.become_follower(now, "stream_stalled")
         super().tick(now)
 
     def flush(self, now: float) -> None:
