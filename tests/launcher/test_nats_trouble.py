@@ -1,75 +1,36 @@
 """Whatever happens to the NATS stream, there is one history, the cause is named, and a way out keeps the messages."""
 
+import io
 import socket
 import subprocess
-from contextlib import contextmanager
+from types import SimpleNamespace
 
-import msgspec
 import pytest
+from nats.aio.client import ServerVersion
 
-from coreto.client.client import Client
 from coreto.faults.roles import Kill, Restart
 from coreto.journal.events import Halted, StreamTrouble
-from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config.addresses import NATS, Addresses
 from coreto.launcher.jetstream.nats import OWN, LogStream, NatsError, check_client, end_orphans
 from coreto.launcher.jetstream.nats_server import NatsServer, find_program
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.role_commands import Mark, encode_command
+from coreto.roles.nats_client import PatientClient
 from coreto.roles.nats_offline import NoStreamError
 from coreto.roles.nats_problems import ProblemFilter
-from coreto.texts import ExplainedError, Sentence
+from coreto.texts import Sentence
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats
+from tests.support.nats_chat import SECONDS, chat, refusal
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port, free_port
-from tests.support.running import plan, running
 from tests.support.tools import needs
-from tests.support.waiting import wait_applied, wait_until
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
 with_nats = needs("nats-server")
 further_trouble = pytest.mark.nightly("waits for deadlines; CI has an older stream, a removed message and a lost NATS")
-SECONDS = 60.0
-
-
-class Chat:
-    """A running cluster, with what it has told the user."""
-
-    def __init__(self, cluster, client, said):
-        self.cluster, self.client, self.said = cluster, client, said
-        self.control = ControlClient(cluster.folder.control)
-
-    def write(self, *texts):
-        self.client.login("ana")
-        if "geral" not in self.client.channels():
-            self.client.create_channel("geral")
-        for text in texts:
-            self.client.publish("ana", "geral", text)
-
-    def history(self):
-        return [row.message for row in self.client.history(channel="geral")]
-
-    def wait_told(self, words):
-        wait_until(lambda: words in " ".join(self.said), f"the user reads '{words}'", SECONDS)
-
-    def wait_stored(self, *names):
-        wait_applied((row["address"] for row in self.cluster.info()["servers"] if row["name"] in names), SECONDS)
-
-
-@contextmanager
-def chat(data, *log, servers=3):
-    said = list[str]()
-    wanted = msgspec.structs.replace(plan(data=data, servers=servers, say=said.append), log=log)
-    with running(wanted) as cluster, Client(cluster.broker, context=cluster.context) as client:
-        yield Chat(cluster, client, said)
-
-
-def refusal(data, *log, servers=3):
-    with pytest.raises(ExplainedError) as caught, chat(data, *log, servers=servers):
-        pass
-    return str(caught.value)
 
 
 def after_following(call, data, commands):
@@ -188,7 +149,10 @@ def test_messages_are_recovered_after_another_program_has_written_to_the_stream(
 
 
 @with_nats
-def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_messages(nats, data, call, tmp_path):
+def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_messages(
+    nats, data, call, tmp_path, monkeypatch
+):
+    monkeypatch.setattr("sys.stdin", io.StringIO())  # `recover` asks for a confirmation
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
     commands = advised(call("backup", tmp_path / "copy", "--data", data).stderr, "the latest messages may be missing")
@@ -228,7 +192,7 @@ def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_
     assert f"is in NATS at {nats.url}: leave out --log" in refusal(data, *OWN, servers=1)
     with Nats(tmp_path) as other:
         assert "does not have this cluster" in refusal(data, other.url, servers=1)
-        assert [path.name for path in (data / "servers/stream").iterdir()] == ["addresses"]
+        assert {path.name for path in (data / "servers/stream").iterdir()} == {"addresses", "owner"}
         assert (data / "servers/stream/addresses").read_text().split() == [nats.url]
         other.restore(nats.copy("copy"))
         with chat(data, other.url, servers=1) as again:
@@ -284,6 +248,15 @@ def test_account_that_demands_a_size_gets_one_and_the_user_is_told(tmp_path):
 
 
 @with_nats
+@pytest.mark.parametrize(("version", "count"), [("2.10.22", 1), ("2.10.27", 0), ("2.11.0-dev", 0), ("custom", 0)])
+def test_old_nats_is_accepted_with_one_warning(nats, tmp_path, monkeypatch, version, count):
+    monkeypatch.setattr(PatientClient, "connected_server_version", ServerVersion(version))
+    said = list[str]()
+    described(tmp_path, nats.url, said)
+    assert sum(f"NATS {version} may lose" in message for message in said) == count
+
+
+@with_nats
 def test_tls_address_never_falls_back_to_plain_text(nats, tmp_path):
     with pytest.raises(NoStreamError, match="secure connection"):
         described(tmp_path, nats.url.replace("nats:", "tls:"))
@@ -319,6 +292,36 @@ def test_nats_server_that_cannot_start_is_given_up_with_its_own_words(tmp_path):
         wait_until(lambda: not server.start_if_needed(), "the server is given up")
     assert "address already in use" in server.failure
     assert (tmp_path / "log").read_text().count("Starting nats-server") == 3
+
+
+@with_nats
+def test_nats_server_without_jetstream_is_restarted_once_the_disk_has_room(tmp_path, monkeypatch):
+    port, settings, disk = free_port(), tmp_path / "settings.conf", SimpleNamespace(free=0)
+    monkeypatch.setattr("shutil.disk_usage", lambda _folder: disk)
+    monkeypatch.setattr("coreto.launcher.jetstream.nats_server.GREETING_INTERVAL", -1.0)
+    settings.write_text(f'listen: "127.0.0.1:{port}"')
+    server = NatsServer(find_program(), tmp_path, lambda name, number: None, port)
+
+    def pid_after_checks():
+        wait_until(lambda: server.start_if_needed() and accepts(port), "NATS listens")
+        for _check in range(10):
+            server.end_if_disabled()
+            server.start_if_needed()
+        return server.pid
+
+    server.start()
+    try:
+        server.start_if_needed()
+        first_pid = server.pid
+        assert pid_after_checks() == first_pid
+        settings.write_text(f'listen: "127.0.0.1:{port}"\njetstream {{ store_dir: "{tmp_path.as_posix()}" }}')
+        disk.free = 10**9
+        wait_until(lambda: pid_after_checks() != first_pid, "NATS is restarted")
+        second_pid = server.pid
+        assert pid_after_checks() == second_pid
+    finally:
+        server.kill()
+        server.join()
 
 
 @with_nats

@@ -134,6 +134,7 @@ _CHECKS: dict[str, Callable[[Path], bool]] = {
     r"retired|servers[^/]*/erased": partial(_matches, rb"[0-9a-f]{32}\b"),
     r"people/[0-9a-f]{32}\.json": partial(_matches, rb'\{"user":'),
     r"people/[0-9a-f]{32}\.code": _is_name_code,
+    r"servers[^/]*/stream/owner": partial(_matches, rb"[0-9a-f]{32}\n"),
     r"servers[^/]*/stream/addresses": partial(_matches, rb"(nats|tls)://"),
     r"\.?(before-upgrade-|servers\.old-)[^/]*/backup\.json": partial(_is_json_with, ("made", "cluster", "single")),
 }

@@ -17,7 +17,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from importlib.util import find_spec
 from math import inf
@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING
 
 from coreto.launcher.config.addresses import NATS, NATS_INNER, Addresses, is_free
 from coreto.launcher.jetstream.nats_server import LOG, PROGRAM, SETTINGS, NatsServer, end_orphan, find_program
+from coreto.launcher.jetstream.stream_owner import StreamOwnership
 from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.own_address import LOOPBACK
 from coreto.net.threads import ThreadGroup
@@ -48,6 +49,8 @@ OWN = ("jetstream",)
 CLIENT = "nats-py"
 CLIENT_MIN = (2, 17)
 """Older versions of the client send the password in plain text if a `tls://` server does not insist on TLS."""
+SERVER_TESTED_MIN = (2, 10, 27)
+"""The oldest NATS server that Coreto is tested with. Some earlier ones can lose a whole stream in a crash."""
 STREAM_FOLDERS = "*/jetstream/*/streams/*"
 """Matches the folders in which NATS stores the streams."""
 ADDRESSES_BYTES_MAX = 65_536
@@ -117,6 +120,7 @@ class LogStream:
         """The NATS servers on this computer, by name."""
         self._thread = ThreadGroup()
         self._closed = self._thread.stopping
+        self._ownership: StreamOwnership | None = None
         self._is_verified = False
         """Whether `_verify` has accepted the stream. Until then, a server that fails is not reported to the user."""
 
@@ -174,8 +178,32 @@ class LogStream:
 
         return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own_servers)
 
+    def claim(self, cluster: str, metadata: Mapping[str, str]) -> None:
+        """Make this data folder the owner of a stream in an existing NATS (see `stream_owner`). Raise `FolderError` if
+        the stream's `metadata` names another folder that may still use it."""
+        from coreto.roles.nats_offline import NoStreamError
+
+        if self.servers:  # a copy of this folder has its own stream
+            return
+        ownership = StreamOwnership(self._folder.parents[1], self._folder, cluster)
+        ownership.check(metadata, self._notify)
+        try:
+            ownership.claim(self.stream(cluster).update_metadata)
+        except (NoStreamError, OSError) as error:
+            message = _(
+                "The NATS stream could not be marked as this folder's, so a copy of the folder could write into this "
+                "chat. {reason}",
+                reason=error,
+            )
+            self._notify(message)
+        else:
+            self._ownership = ownership
+
     def close(self) -> None:
         """Stop the servers on this computer."""
+        if self._ownership is not None:
+            self._ownership.release()
+            self._ownership = None
         self._closed.set()
         for server in self.servers.values():
             server.stop()
@@ -211,12 +239,13 @@ class LogStream:
 
         location = OWN if self.servers else self.urls
         is_moved = recorded_location not in ((), location)
+        stream = self.stream(cluster)
         try:
             # Create an empty stream only if no server has read one, and never at a new location for a cluster that has
             # run before. `stream_seq` is the number of the last message that a server has read, or 0.
             is_blank = not any(bookmark.stream_seq for bookmark in bookmarks)
             may_create = is_blank and not (is_moved and bookmarks)
-            info = self.stream(cluster).describe(bookmarks, may_create=may_create)
+            info = stream.describe(bookmarks, may_create=may_create)
         except NoStreamError as error:
             if error.reason.code != "stream_missing" or not is_moved:
                 raise
@@ -225,8 +254,16 @@ class LogStream:
                 address=without_logins(self.urls),
             )
             raise NatsError(message) from None
+        self.claim(cluster, info.config.metadata or {})
         self._write_location()
         self._is_verified = True
+        if stream.nats_version is not None and stream.nats_version < SERVER_TESTED_MIN:
+            message = _(
+                "NATS {version} may lose acknowledged messages in a crash: upgrade it to {tested} or later.",
+                version=".".join(map(str, stream.nats_version)),
+                tested=".".join(map(str, SERVER_TESTED_MIN)),
+            )
+            self._notify(message)
         for message in _risk_warnings(info, is_own=bool(self.servers)):
             self._notify(message)
         for name in self.servers:
@@ -260,8 +297,8 @@ class LogStream:
         settings_files = [self._write_settings(number, password) for number in range(len(NAMES))]
         _check_settings(program, settings_files[0])
         self.urls = tuple(self._url(NATS + number, password) for number in range(len(NAMES)))
-        for name in NAMES:
-            self.servers[name] = NatsServer(program, self._folder / name, self._on_mark)
+        for port, name in enumerate(NAMES, self._base_port + NATS):
+            self.servers[name] = NatsServer(program, self._folder / name, self._on_mark, port)
             self.servers[name].start()
         self._thread.start("nats", self._keep_running)
 
@@ -282,6 +319,7 @@ class LogStream:
             for name, server in self.servers.items():
                 # A mark requests confirmation, through `on_mark`, that all earlier commands were executed.
                 server.confirm_mark()
+                server.end_if_disabled()
                 if not server.start_if_needed() and self._is_verified:
                     self._report_failure(name)
             if self._closed.wait(POLL_SECONDS):

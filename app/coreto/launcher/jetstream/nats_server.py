@@ -8,10 +8,12 @@ it is held.
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -23,6 +25,7 @@ from pathlib import Path
 from coreto.launcher.data.folder import FolderLock, try_lock
 from coreto.launcher.supervision.spawn import detached_options, stands_still, suspend, wait_or_kill
 from coreto.net import cancellation
+from coreto.net.own_address import LOOPBACK
 from coreto.net.role_commands import Mark, decode_command
 from coreto.texts.user_text import excerpt
 
@@ -33,6 +36,10 @@ STOP_SECONDS = 4.0
 """How long a server gets to stop before it is killed."""
 FAILURES_MAX, FAILURE_SECONDS = 3, 30.0
 """A server stays down after this many consecutive error exits, each within this many seconds of starting."""
+GREETING_INTERVAL, GREETING_SECONDS = 2.0, 0.2
+"""How often we check that a server still has JetStream, and how long we wait for its answer."""
+FREE_BYTES_MIN = 1024**2
+"""With less free disk space, restarting a server is useless."""
 # The files in a server's folder. `_OUTPUT` is its standard error, which is also the locked file described above.
 SETTINGS = "settings.conf"
 LOG = "log"
@@ -49,11 +56,13 @@ def find_program() -> str | None:
 
 class NatsServer:
     """A NATS server on this computer. It is a `ControlledRole`, so the fault injector can pause, kill and restart it
-    like a role. A thread of `LogStream` regularly calls `start_if_needed` and `confirm_mark`."""
+    like a role. A thread of `LogStream` regularly calls `start_if_needed`, `end_if_disabled` and `confirm_mark`."""
 
-    def __init__(self, program: str, folder: Path, on_mark: Callable[[str, int], None]) -> None:
+    def __init__(self, program: str, folder: Path, on_mark: Callable[[str, int], None], port: int = 0) -> None:
         """`folder` is named after the server and contains its settings. `on_mark` is called with the server's name and
-        the mark number to confirm each `Mark` command."""
+        the mark number to confirm each `Mark` command. `port` is the server's port for clients."""
+        self._port = port
+        self._greeted_at = 0.0
         self._program = program
         self._folder = folder
         self._on_mark = on_mark
@@ -102,6 +111,22 @@ class NatsServer:
                 self.failure = str(error)
             self._should_run = False
             return False
+
+    def end_if_disabled(self) -> None:
+        """End the process if it has disabled JetStream, so that `start_if_needed` starts it again.
+
+        NATS does that when the disk is full, keeps running, and never enables it again. Its log may be on the same
+        disk, but its greeting to a client shows it.
+        """
+        is_running = self._should_run and self.is_alive() and not self._is_suspended
+        if not is_running or time.monotonic() < self._greeted_at + GREETING_INTERVAL:
+            return
+        self._greeted_at = time.monotonic()
+        with suppress(OSError, ValueError):  # it is starting or busy
+            with socket.create_connection((LOOPBACK, self._port), GREETING_SECONDS) as connection:
+                greeting = json.loads(connection.recv(_TAIL_BYTES).removeprefix(b"INFO "))
+            if not greeting.get("jetstream") and shutil.disk_usage(self._folder).free >= FREE_BYTES_MIN:
+                self._signal("SIGKILL")
 
     def send_command(self, message: bytes) -> None:
         """Confirm a `Mark`, which the injector uses to check that its earlier commands have taken effect. Ignore all

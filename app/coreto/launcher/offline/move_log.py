@@ -46,6 +46,7 @@ def move_to_stream(
     try:
         with _opened_stream(staging / STREAM, nats_urls) as nats, opened(staging / identities[0].name) as store:
             last_sequence = nats.stream(identities[0].cluster).write(_stream_messages(store.log))
+            nats.claim(identities[0].cluster, metadata={})
     except ExplainedError:
         offline.cluster.clear_staging()
         raise

@@ -1,0 +1,162 @@
+"""With an existing NATS, a data folder can be moved or restored, but a copy of it can't write into the live chat."""
+
+import shutil
+
+import pytest
+
+from coreto.launcher.data.deletion import has_other_files
+from coreto.launcher.data.folder import DataFolder, FolderError
+from coreto.launcher.jetstream.stream_owner import METADATA_KEY, StreamOwnership
+from tests.support.advice import advised, follow
+from tests.support.nats import Nats
+from tests.support.nats_chat import chat, refusal
+from tests.support.tools import needs
+
+pytestmark = pytest.mark.processes
+
+with_nats = needs("nats-server")
+CLUSTER = "c" * 32
+
+
+class Machines:
+    """Starts folders against one stream's metadata, without NATS."""
+
+    def __init__(self, monkeypatch):
+        self._monkeypatch = monkeypatch
+        self.metadata = {}
+
+    def start(self, data, machine="here", *, crashes=False):
+        """Return "starts", "announces" or "refused"."""
+        self._monkeypatch.setattr("socket.gethostname", lambda: machine)
+        DataFolder(data).stream.mkdir(parents=True, exist_ok=True)
+        ownership, notices = StreamOwnership(data, DataFolder(data).stream, CLUSTER), []
+        try:
+            ownership.check(self.metadata, notices.append)
+        except FolderError:
+            return "refused"
+        ownership.claim(self.metadata.update)
+        if not crashes:
+            ownership.release()
+        return "announces" if notices else "starts"
+
+
+@pytest.fixture
+def machines(monkeypatch):
+    return Machines(monkeypatch)
+
+
+@pytest.fixture
+def live(tmp_path):
+    return tmp_path / "live"
+
+
+@pytest.fixture
+def copy(tmp_path):
+    return tmp_path / "copy"
+
+
+def hide(folder):
+    """Put a folder out of sight, as if it were lost or on another machine."""
+    return folder.rename(folder.with_name("hidden"))
+
+
+def test_copy_is_refused_while_the_original_exists_even_if_that_is_stopped(machines, live, copy):
+    machines.start(live)
+    shutil.copytree(live, copy)
+    assert [machines.start(copy), machines.start(live)] == ["refused", "starts"]
+
+
+def test_renamed_folder_starts_and_its_copies_are_still_refused(machines, live, copy):
+    machines.start(live, crashes=True)
+    shutil.copytree(live, copy)
+    assert [machines.start(hide(live)), machines.start(copy)] == ["starts", "refused"]
+
+
+def test_older_copy_replaces_a_lost_original_which_is_refused_if_it_turns_up(machines, live, copy):
+    machines.start(live)
+    shutil.copytree(live, copy)
+    machines.start(live, crashes=True)
+    found = hide(live)
+    assert [machines.start(copy), machines.start(found)] == ["announces", "refused"]
+
+
+def test_crashed_folder_starts_in_a_container_with_a_new_host_name(machines, live):
+    machines.start(live, "old", crashes=True)
+    assert machines.start(live, "new") == "starts"
+
+
+@pytest.mark.parametrize(
+    ("is_copied_while_running", "runs_again", "result"),
+    [(False, False, "announces"), (False, True, "refused"), (True, False, "refused")],
+)
+def test_other_machine_takes_over_only_from_the_latest_normal_stop(
+    machines, live, copy, is_copied_while_running, runs_again, result
+):
+    machines.start(live)
+    machines.start(live, crashes=is_copied_while_running)
+    shutil.copytree(live, copy)
+    if runs_again:
+        machines.start(live)
+    hide(live)
+    assert machines.start(copy, "there") == result
+
+
+@pytest.mark.parametrize("value", ["", "[]", '{"machine": 1}'])
+def test_stream_with_an_unreadable_owner_is_claimed(machines, live, value):
+    machines.metadata[METADATA_KEY] = value
+    assert machines.start(live) == "starts"
+    assert not has_other_files(live)
+
+
+@with_nats
+def test_copy_beside_the_live_cluster_is_refused_and_the_advice_makes_it_a_separate_one(tmp_path, live, copy, call):
+    with Nats(tmp_path) as nats:
+        with chat(live, nats.url, servers=1) as one:
+            one.write("real")
+        shutil.copytree(live, copy)
+        with chat(live, servers=1) as one:
+            (command,) = advised(refusal(copy, servers=1), "would write into the same chat")
+            follow(call, command)
+            with chat(copy, servers=1) as trial:
+                trial.write("trial")
+                assert trial.history() == ["real", "trial"]
+            one.write("real too")
+            assert one.history() == ["real", "real too"]
+
+
+@with_nats
+@pytest.mark.nightly("CI follows the advice for a copy on the same machine")
+@pytest.mark.parametrize("is_stream_lost", [False, True])
+def test_documented_restore_on_another_machine_keeps_every_message_that_is_left(
+    tmp_path, live, copy, call, monkeypatch, is_stream_lost
+):
+    with Nats(tmp_path) as nats:
+        with chat(live, nats.url) as one:
+            one.write("before the backup")
+        shutil.copytree(live, copy)
+        with chat(live) as one:
+            one.write("after the backup")
+        hide(live)
+        with monkeypatch.context() as patch:
+            patch.setattr("socket.gethostname", lambda: "there")
+            (to_disk,) = advised(refusal(copy), "which may still be writing")
+        if is_stream_lost:
+            nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
+        (tmp_path / "addresses.txt").write_text(nats.url)
+        follow(call, to_disk)
+        follow(call, ["move-log", "--to", tmp_path / "addresses.txt", "--data", copy])
+        shutil.copytree(copy, tmp_path / "second copy")
+        assert "would write into the same chat" in refusal(tmp_path / "second copy")
+        with chat(copy) as restored:
+            restored.write("new")
+            assert restored.history() == ["before the backup", *["after the backup"] * (not is_stream_lost), "new"]
+
+
+@with_nats
+@pytest.mark.nightly("waits until the refused request times out")
+def test_account_that_may_not_update_the_stream_starts_with_a_warning(tmp_path, live):
+    user = '{ user: u, password: p, permissions { publish { deny: "$JS.API.STREAM.UPDATE.*" } } }'
+    with Nats(tmp_path, f"authorization {{ users: [{user}] }}", "u:p") as nats, chat(live, nats.url, servers=1) as one:
+        one.wait_told("could not be marked as this folder's")
+        one.write("works")
+        assert one.history() == ["works"]
