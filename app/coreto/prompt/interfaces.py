@@ -150,9 +150,12 @@ class Memory(Protocol):
     def keep(self, saved_user: SavedUser) -> None:
         """Store a user's state, and remember that this user was the last one to use the prompt."""
 
+    def has_code(self, user: str) -> bool:
+        """Whether a code is stored for this name, in any cluster."""
+
     def code_of(self, user: str, cluster: str = "") -> str:
-        """Return the stored code of a protected name, or an empty string. With the id of a `cluster`, return the code
-        from an earlier address of that cluster."""
+        """Return the stored code of a protected name in a cluster, or an empty string. Without the cluster's id,
+        return the code that was last used at this address."""
 
     def keep_code(self, user: str, code: str, cluster: str = "") -> None:
         """Store the code of a name. An empty string deletes it."""

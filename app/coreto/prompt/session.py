@@ -1,6 +1,8 @@
 """The state of one prompt: the user, the conversations, and the known names.
 
 - The user may have *joined* many conversations, and one of them is *open*. To *follow* a channel is to subscribe to it.
+- Text goes to the conversation that the user last chose. If that one was removed, or could not be opened, none is open
+  until the user chooses again (`close_conversation`). `page/files/chat/talk.js` applies the same rule in the browser.
 - Only a prompt on the computer of `coreto up` has `control`, the connection for injecting faults.
 - A *check* asks the cluster for its state (`cluster.watcher`). A *notice* is a sentence that the prompt shows
   automatically, between the results of commands (`cluster.notices`).
@@ -92,6 +94,8 @@ class ChatSession:
         """The names with which somebody has logged in at this prompt."""
         self.open_conversation = ""
         """The open conversation, to which text without a slash is sent: a channel, or a user with @ in front."""
+        self.closed_conversation = ""
+        """The conversation that Coreto had to close, until the user opens one."""
         self.known_names = KnownNames()
         self.known_names_lock = threading.Lock()
         """Held while `known_names` is replaced: commands and the regular check change it from different threads."""
@@ -100,8 +104,8 @@ class ChatSession:
         self.watcher = ClusterWatcher(chat, self._on_new_view)
         self.on_progress: Callable[[str], None] = lambda _doing: None
         """Called with the progress of a long command."""
-        self.on_logout: Callable[[], object] = lambda: None
-        """Called when a user has logged out, so that the screen and the input history can be cleared."""
+        self.on_logout: Callable[[bool], object] = lambda _erases_screen: None
+        """Called when a user has logged out, so that the input history can be cleared, and perhaps the screen."""
         self._progress = ""
         self.memory: Memory | None = None
         """What this computer stores about users; None if it stores nothing."""
@@ -131,14 +135,16 @@ class ChatSession:
         """The scenario of /learn that is in progress."""
         self.pending_command = ""
         """The command that is executed if the user answers yes."""
-        self.is_destination_in_doubt = False
-        """Whether text may not be meant for the open conversation (see `interpreter.destination_doubt`)."""
         self.offered_readings: Sequence[Reading] = ()
         """The possible meanings of the previous line, while the prompt asks which user it names (see
         `interpreter.spaced_names`)."""
         self.postponed_login = ""
         """The user to log in later (`take_postponed_login`): the cluster could not store the login, or the teacher has
         just granted the name."""
+        self.unanswered_login = ""
+        """The user whose login got no answer. /logout works for that user too."""
+        self.abandoned_count = 0
+        """The number of unfinished lines that the current /logout has cancelled."""
         self.unfinished_login = ""
         """The user whose conversations the servers were too busy to return. `take_postponed_login` tries again."""
         self.queued_commands: deque[str] = deque()
@@ -257,11 +263,36 @@ class ChatSession:
 
     def require_conversation(self) -> str:
         """Return the open conversation; raise `ChatError` if there is none."""
-        if not self.open_conversation:
+        if self.open_conversation:
+            return self.open_conversation
+        if self.closed_conversation in self.known_names.joined:
             raise ChatError(
-                _("You are not in a channel. Open a channel or a direct chat, for example /join geral or /join @bia.")
+                _(
+                    "No chat is open, because the one you asked for could not be opened. Choose one with /join, for "
+                    "example /join {place}.",
+                    place=self.closed_conversation,
+                )
             )
-        return self.open_conversation
+        raise ChatError(
+            _("You are not in a channel. Open a channel or a direct chat, for example /join geral or /join @bia.")
+        )
+
+    @property
+    def is_chatting(self) -> bool:
+        """Whether a line without a slash is meant as a message, even if it cannot be sent."""
+        return bool(self.user and (self.open_conversation or self.closed_conversation))
+
+    def close_conversation(self) -> None:
+        """Send no more text until the user chooses a conversation. The one that was open stays joined."""
+        if self.open_conversation:
+            self.unread_counts.mark_read(self.open_conversation)
+            self.closed_conversation = self.open_conversation
+            self.open_conversation = ""
+
+    def open_latest_conversation(self) -> None:
+        """After the user has left or deleted the open conversation, return to the one before it."""
+        self.open_conversation = next(iter(self.known_names.joined), "")
+        self.closed_conversation = ""
 
     def set_user(self, user: str, *, after: int | None = None) -> None:
         """Set the user of this prompt, and receive their new direct messages.
@@ -278,16 +309,17 @@ class ChatSession:
         self.own_names.add(user)
         self.remember(users=[user])
 
-    def forget_user(self) -> None:
+    def forget_user(self, *, erases_screen: bool = True) -> None:
         """Log out, leave all conversations, and drop everything that the next user must not see."""
-        self.stop_syncing()
-        self.save_user(logged_out=True)
+        self.save_user(logged_out=True)  # first, because the window may be closed during the wait for the servers
+        self._store_read_positions()
         self.chat.unfollow(self.user)
         for conversation in self.known_names.joined:
             self.leave(conversation)
         self.unread_counts.clear()
         self.unconfirmed_text = ""
-        self.user = ""
+        self.user = self.closed_conversation = self.pending_command = ""
+        self.offered_readings = ()
         self.asks_name |= self.is_watched
         self.last_sent = None
         self.own_messages = OwnMessages()
@@ -297,7 +329,12 @@ class ChatSession:
         if self.opens_conversations:  # a person's list is restored at the next login; a script keeps its own
             self.ignored = ()
         self.remember(users=sorted(self.known_names.users))  # completion offers the latest correspondent first
-        self.on_logout()
+        self.on_logout(erases_screen)
+
+    def on_abandon(self, count: int) -> None:
+        """Stop waiting for the servers, because /logout has cancelled this many lines."""
+        self.abandoned_count = count
+        self.chat.give_up()
 
     def enter(self, conversation: str, limit: int) -> Scan[HistoryRow]:
         """Subscribe to a channel or direct chat, open it, and return its latest `limit` messages."""
@@ -306,7 +343,6 @@ class ChatSession:
         try:
             scan = self._subscribe_and_read(conversation, limit)
             self._switch_to(conversation)
-            self.is_destination_in_doubt = False
             self.unread_counts.on_shown(conversation, scan.last_index)
             return scan
         finally:
@@ -403,13 +439,18 @@ class ChatSession:
             self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=request.user))
 
     def stop_syncing(self) -> None:
-        """Send the read positions to the servers one last time, before the user logs out or the prompt closes.
+        """Save the user and the read positions before the prompt closes."""
+        if self.read_sync.is_on:
+            self.save_user()
+            self._store_read_positions()
+
+    def _store_read_positions(self) -> None:
+        """Send the read positions to the servers one last time.
 
         The requests run in another thread, so that they can be cancelled after `LEAVING_SECONDS`.
         """
         if not self.read_sync.is_on:
             return
-        self.save_user()
         self.read_sync.record_user_action()
         synchronize = partial(
             self.read_sync.synchronize, self.chat, self.open_conversation, self.known_names.joined, self.ignored
@@ -429,16 +470,19 @@ class ChatSession:
             raise ChatError(_("You are not in {channel}.", channel=conversation))
         if not conversation.startswith("@"):
             self.chat.unfollow(conversation)
+        was_open = conversation == self.open_conversation
         self.forget(conversation)
+        if was_open:
+            self.open_latest_conversation()
 
     def forget(self, conversation: str) -> None:
-        """Like `leave`, but keep the subscription."""
+        """Drop a conversation, but keep its subscription. If it was the open one, open no other."""
+        if self.open_conversation == conversation:
+            self.close_conversation()
         self.unread_counts.forget(conversation)
         with self.known_names_lock:
             joined = tuple(name for name in self.known_names.joined if name != conversation)
             self.known_names = msgspec.structs.replace(self.known_names, joined=joined)
-        if self.open_conversation == conversation:
-            self.open_conversation = joined[0] if joined else ""
 
     def follows(self, topic: str, *, direct: bool) -> bool:
         """Whether this prompt is subscribed to a topic. The topic of a `direct` message is its receiver."""
@@ -575,6 +619,7 @@ class ChatSession:
                 self.known_names, joined=tuple(dict.fromkeys([conversation, *self.known_names.joined]))
             )
         self.open_conversation = conversation
+        self.closed_conversation = ""
 
     def _leave_direct_chats(self) -> None:
         """Prepare for another user: leave the direct chats, and drop all unread counts. The channels stay joined."""

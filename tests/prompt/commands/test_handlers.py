@@ -131,6 +131,7 @@ def test_direct_messages_still_arrive_after_a_channel_with_the_users_name_was_re
         raise RefusedError("No.", "refused", "channels_full")
 
     monkeypatch.setattr(chat, "create_channel", refuse)
+    monkeypatch.setattr(chat, "users", list)  # or the name would open a direct chat
     run("/login ana")
     with pytest.raises(RefusedError):
         run("/join ana")
@@ -473,13 +474,13 @@ def test_text_goes_to_the_renamed_channel_although_a_new_one_has_its_name(run, c
     assert (len(chat.rooms["prova"]), len(chat.rooms["estudo"])) == (1, 0)
 
 
-def test_window_leaves_a_removed_channel(run, session, chat):
+def test_removal_of_the_open_channel_opens_no_other(run, session, chat):
     for line in ("/login ana", "/join geral", "/join estudo"):
         run(line)
     chat.arrived.append(ChannelChange("estudo", "remove"))
     session.take_received()
-    assert (session.open_conversation, session.known_names.joined) == ("geral", ("geral",))
-    assert session.notices.take_news() == ["The channel estudo was removed."]
+    assert (session.open_conversation, session.known_names.joined) == ("", ("geral",))
+    assert session.notices.take_news()[0] == "The channel estudo was removed."
 
 
 def test_search_says_if_it_shows_only_the_newest_matches(run, chat, message, monkeypatch):

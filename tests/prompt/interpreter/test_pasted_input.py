@@ -5,7 +5,6 @@ from contextlib import suppress
 
 import pytest
 
-from coreto.output.render import render
 from coreto.prompt.commands import COMMANDS, PLAIN_TEXT
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.interpreter.execute import execute
@@ -137,7 +136,9 @@ def test_pasted_message_is_sent_only_if_its_join_worked(user, stored, gate, sess
     assert take_stored(chat) == stored
 
 
-@pytest.mark.parametrize("line", ["message bia oi", "\\msg bia oi", "x/message bia oi", ";mensagem Rui Lima oi"])
+@pytest.mark.parametrize(
+    "line", ["message bia oi", "\\msg bia oi", "x/message bia oi", ";mensagem Rui Lima oi", "1/w bia oi"]
+)
 def test_direct_message_with_a_mistyped_slash_is_published_only_after_a_yes(line, gate, session, chat):
     enter(gate, session, line)
     assert take_stored(chat) == []
@@ -155,21 +156,61 @@ def test_single_line_of_code_or_prose_is_unchanged(line, gate, session, chat):
 
 @pytest.mark.parametrize(
     "line",
-    ["/message bia", "/join @servers", "/jion @bia", "/join@bia", "join @bai", "entrar bia", "msg bia", "msg bia oi"],
-)
-def test_text_after_a_failed_direct_chat_is_published_only_after_a_yes(line, gate, session, chat):
-    for text in (line, "one", "two", "two", "no", "/users", "/me three", "/topic four"):
+    [
+        "/message bia", "/msg Rui Lima", "/join @servers", "/jion @bia", "/join@bia", "/falar bia", "join @bai",
+        "entrar bia", "msg bia", "/channel two words",
+    ],
+)  # fmt: skip
+def test_text_after_a_failed_choice_is_not_sent_until_the_next_choice(line, gate, session, chat, control):
+    for text in (line, "one", "two", "yes", "/users", "/me three", "/topic four", "kill s3"):
         enter(gate, session, text)
-    assert "'secret' was not sent" in render(execute(session, "secret"))[0]
-    assert take_stored(chat) == []
-    enter(gate, session, "yes")
+    assert (take_stored(chat), control.asked) == ([], [])
+    enter(gate, session, "/join geral")
     enter(gate, session, "oi")
-    assert take_stored(chat) == [("geral", "secret"), ("geral", "oi")]
+    assert take_stored(chat) == [("geral", "oi")]
+
+
+def test_script_does_not_publish_the_text_after_a_failed_join(gate, session, chat):
+    session.mode = Mode.SCRIPT
+    for line in ("/join @nobody", "secret"):
+        enter(gate, session, line)
+    assert take_stored(chat) == []
+
+
+@pytest.mark.parametrize(
+    ("lines", "destination"),
+    [
+        (["/join Bia", "oi"], "@bia"),
+        (["/join @rui lima", "oi"], "@Rui Lima"),
+        (["/join LAB", "oi"], "lab"),
+        (["/join joao", "oi"], "@João"),
+        (["/message BIA oi"], "@bia"),
+        (["/message rui lima oi"], "@Rui Lima"),
+        (["/publish Lab oi"], "lab"),
+        (["/channel Lab", "/join lab", "/join Lab", "oi"], "Lab"),
+        (["/join lab", "/leave LAB", "oi"], "geral"),
+        (["/channel Lab", "/join LAB", "oi"], None),
+        (["/publish Bia oi"], None),
+    ],
+)
+def test_typed_name_finds_the_existing_one_in_any_case(lines, destination, gate, session, chat):
+    chat.people.append("João")
+    for line in lines:
+        enter(gate, session, line)
+    assert take_stored(chat) == ([(destination, "oi")] if destination else [])
 
 
 @pytest.mark.parametrize(
     ("mode", "lines"),
-    [(Mode.TERMINAL, ["/jion @bia", "/join geral"]), (Mode.TERMINAL, ["/stauts"]), (Mode.SCRIPT, ["/jion @bia"])],
+    [
+        (Mode.TERMINAL, ["/jion @bia", "/join geral"]),
+        (Mode.TERMINAL, ["/stauts"]),
+        (Mode.TERMINAL, ["/kil s3"]),
+        (Mode.TERMINAL, ["/join"]),
+        (Mode.TERMINAL, ["/message nobody hello"]),
+        (Mode.TERMINAL, ["msg bia hello"]),
+        (Mode.SCRIPT, ["/jion @bia"]),
+    ],
 )
 def test_text_is_sent_at_once_after_a_join_or_a_harmless_typo_and_in_a_script(mode, lines, gate, session, chat):
     session.mode = mode

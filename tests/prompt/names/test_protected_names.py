@@ -241,3 +241,41 @@ def test_next_student_gets_neither_the_open_direct_chat_nor_the_code(prof, termi
     assert not list((tmp_path / "home10.0.0.1").rglob("*.code"))
     answer(duda, "/logout", "no longer logged in as duda")
     answer(duda, "bia", "Type the code for bia")
+
+
+def test_refused_login_keeps_the_previous_code_until_a_login_succeeds(prof, terminal):
+    other_code = protected(terminal, "bia", "10.0.0.2").session.chat.codes.of("bia")
+    ana = protected(terminal, "ana", "10.0.0.1")
+    ana.types("/login Ana\r")
+    answer(ana, "yes", "looks")
+    ana.types("/login bia\r")
+    answer(ana, "yes", "Type the code for bia")
+    assert (ana.session.user, ana.session.memory.has_code("ana")) == ("ana", True)
+    answer(ana, other_code, "bia. Your name is protected")
+    assert (ana.session.user, ana.session.memory.has_code("ana")) == ("bia", False)
+
+
+def test_two_clusters_at_one_address_keep_their_own_codes(tmp_path):
+    saved = SavedCodes(tmp_path / "here")
+    codes = {cluster: new_code() for cluster in ("morning", "evening", "night")}
+    for cluster in (*codes, "morning"):
+        saved.keep("ana", codes[cluster], cluster)
+    assert {cluster: saved.code_of("ana", cluster) for cluster in codes} == codes
+    saved.keep("ana", "")  # a logout during an outage
+    assert {cluster: saved.code_of("ana", cluster) for cluster in codes} == codes | {"morning": ""}
+
+
+def test_code_of_an_unknown_cluster_outlasts_another_class(tmp_path):
+    saved, old_code = SavedCodes(tmp_path / "here"), new_code()
+    saved.keep("ana", old_code)
+    saved.keep("ana", new_code(), "evening")
+    saved.keep("ana", "", "evening")
+    assert saved.code_of("ana", "morning") == old_code
+
+
+def test_code_works_in_a_restored_backup_which_has_another_id(prof, terminal):
+    memory = (ana := protected(terminal, "ana", "10.0.0.1")).session.memory
+    code = ana.session.chat.codes.of("ana")
+    memory.keep_code("ana", "")
+    memory.keep_code("ana", code, "the original")
+    terminal("ana", "10.0.0.1").sees("Your name is protected")

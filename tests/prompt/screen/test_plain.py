@@ -11,6 +11,7 @@ from coreto.prompt import RESTART_CLUSTER
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.run import run_prompt
 from coreto.prompt.screen import screen_reader
+from coreto.prompt.screen.line_mode import LineMode
 from coreto.prompt.screen.screen_reader import prefers_plain
 
 pytestmark = pytest.mark.processes
@@ -86,3 +87,11 @@ def test_line_mode_says_that_a_code_stays_on_the_screen(session):
         execute(session, line)
     assert session.name_dialogue.banner.endswith("(it stays on this screen)")
     assert execute(session, "").text.startswith("The code is still visible")
+
+
+def test_typed_line_with_a_hash_is_sent_unless_it_is_a_comment(session, chat):
+    notices = io.StringIO()
+    typed = io.StringIO("/login ana\n/join geral\n# a comment\n#include <zmq.h>\n")
+    LineMode(session, io.StringIO(), notices, is_spoken=True).run(typed, live=True)
+    assert [message.message for message in chat.rooms["geral"]] == ["#include <zmq.h>"]
+    assert "This line is a comment" in notices.getvalue()

@@ -15,6 +15,7 @@ from prompt_toolkit.input import create_pipe_input
 from coreto.client.errors import UnreachableError
 from coreto.launcher.program import stop_request
 from coreto.prompt.screen.input_history import PersonalHistory, typed_history
+from coreto.prompt.screen.key_bindings import PASTE_GAP_SECONDS
 from coreto.prompt.screen.terminal import BURST_MESSAGES_MAX
 from coreto.prompt.session import ChatSession
 from tests.prompt.fake_screen import Person, Screen, wait_for
@@ -566,26 +567,81 @@ def test_old_history_file_offers_only_impersonal_commands(tmp_path):
     assert list(history.load_history_strings()) == ["/why last", "/kill s3"]
 
 
-def test_ctrl_j_begins_a_new_line_if_enter_sends_cr(ana, chat):
-    for keys, shown in [
-        (f"oi{ENTER}", "<ana> oi"),
-        ("/msg bia a\n", "bia a"),
-        (f"b{ENTER}", "│ b"),
-        (f"c\nd{ENTER}", "│ d"),
-    ]:
+def press_after(person, text, key):
+    """Press a key once the text before it is on the screen, as a person does and a script doesn't."""
+    person.types(text)
+    wait_for(lambda: person.screen.typed().endswith(text), person.screen)
+    person.types(key)
+
+
+@pytest.mark.parametrize("first_line", [f"/users{ENTER}", ""], ids=["after a CR", "at the start"])
+def test_ctrl_j_does_not_cut_a_direct_message_in_two(first_line, ana, chat):
+    ana.types(first_line)
+    press_after(ana, "/msg bia a", "\n")
+    ana.types(f"b{ENTER}")
+    ana.sees("│ b")
+    press_after(ana, "c", "\n")
+    ana.types(f"d{ENTER}")
+    ana.sees("│ d")
+    assert stored_texts(chat) == (["a\nb"], ["c\nd"])
+
+
+def test_terminal_that_sends_lf_for_enter_sends_each_line(ana, chat):
+    for text, shown in [("a", "<ana> a"), ("/msg bia b", "bia: b"), ("c", "<ana> c")]:
+        press_after(ana, text, "\n")
+        ana.sees(shown)
+    assert stored_texts(chat) == (["b"], ["a", "c"])
+
+
+def test_script_may_end_its_lines_with_cr_or_lf(ana, chat):
+    for keys, shown in [(f"/me a{ENTER}b{ENTER}", "<ana> b"), ("/msg bia c\n", "bia: c"), ("d\ne\n", "<ana> e")]:
         ana.types(keys)
         ana.sees(shown)
-    assert stored_texts(chat) == (["a\nb"], ["oi", "c\nd"])
+    assert stored_texts(chat) == (["c"], ["* ana a", "b", "d", "e"])
 
 
-def test_lf_is_enter_until_a_cr_arrives_but_does_not_publish_half_a_direct_message(ana, chat):
-    for line, shown in [
-        ("/msg bia a", "bia: a"),
-        ("b", "still in geral"),
-        ("yes", "<ana> b"),
-        ("/msg bia c", "bia: c"),
-        ("d", "<ana> d"),
-    ]:
-        ana.types(f"{line}\n")
-        ana.sees(shown)
-    assert stored_texts(chat) == (["a", "c"], ["b", "d"])
+def test_alt_key_before_a_direct_message_inserts_nothing(ana, chat):
+    press_after(ana, "/w bia a", "\x1bq")
+    ana.types(f"{ENTER}\x1b1/w bia b{ENTER}")
+    ana.sees("bia: b")
+    assert stored_texts(chat)[1] == []
+
+
+def test_colour_codes_in_an_unmarked_paste_are_dropped(ana, chat):
+    ana.types(f"/msg bia \x1b[31mred\x1b[0m{ENTER}\x1b[1;32mgreen\x1b[m")
+    ana.has_typed("green")
+    time.sleep(PASTE_GAP_SECONDS)
+    ana.types(ENTER)
+    ana.sees("│ green")
+    assert stored_texts(chat) == (["red\ngreen"], [])
+
+
+def test_escape_cancels_the_question_about_a_paste(ana, chat):
+    ana.types(PASTE.format("look:\r/quit") + ENTER)
+    ana.sees("Nothing has been sent yet")
+    ana.types("\x1b")
+    ana.sees("Nothing was sent or changed")
+    ana.has_typed("/quit")
+    assert stored_texts(chat) == ([], [])
+
+
+def test_switching_between_unprotected_names_keeps_the_scrollback(person):
+    ana = person("/login ana", is_new=True)
+    ana.types(f"/login duda{ENTER}")
+    assert "Welcome, ana" in ana.sees("Welcome, duda")
+
+
+def test_logout_cancels_the_lines_that_wait_for_the_servers(ana, chat):
+    chat.gate.clear()
+    ana.types(f"one{ENTER}two{ENTER}/logout{ENTER}")
+    assert "one" not in ana.sees("Lines cancelled").split()
+    assert (ana.session.user, stored_texts(chat)) == ("", ([], []))
+
+
+def test_logout_during_an_outage_cancels_the_postponed_login(person, chat):
+    chat.failure = UnreachableError("Nobody answers.", "silence")
+    ana = person("/login ana")
+    ana.sees("You will be logged in")
+    ana.types(f"/logout{ENTER}")
+    ana.sees("no longer logged in as ana")
+    assert ana.session.postponed_login == ""

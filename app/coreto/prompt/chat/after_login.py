@@ -14,6 +14,7 @@ from coreto.output.results import Done, Messages
 from coreto.prompt.chat.open_conversation import HOME, join
 from coreto.prompt.chat.partial_answers import count_label, list_label
 from coreto.prompt.chat.unread_counts import Unread
+from coreto.prompt.errors import ChatError
 from coreto.prompt.interfaces import SavedUser
 from coreto.prompt.names.protection import name_greeting
 from coreto.prompt.session import ChatSession
@@ -64,7 +65,9 @@ def _resume(session: ChatSession, login_index: int) -> Done | Messages:
     greeting = _greeting(session, is_back=is_back, is_first=is_new or has_old_file)
     # Never a direct chat: on a shared account, the prompt logs the previous student in before anyone has typed.
     latest_channel = next((name for name in session.known_names.joined if not name.startswith("@")), HOME)
-    result = _join_or_go_home(session, session.start_channel or latest_channel)
+    if session.open_conversation or session.closed_conversation:  # the user chose while the servers were busy
+        return Done(greeting)
+    result = _join_requested(session) if session.start_channel else _join_or_go_home(session, latest_channel)
     return msgspec.structs.replace(result, greeting=greeting)
 
 
@@ -162,10 +165,22 @@ def _unread_summary(unread: Unread) -> str:
     return _("{place} (mentions: {count})", place=summary, count=mentions)
 
 
+def _join_requested(session: ChatSession) -> Done | Messages:
+    """Open the conversation that `--channel` names. If that fails, open none."""
+    conversation = session.start_channel or HOME
+    try:
+        return join(session, conversation)
+    except (RefusedError, ChatError) as error:
+        if isinstance(error, RefusedError) and error.code != "refused":
+            raise
+        session.closed_conversation = conversation
+        return Done(" ".join([str(error), _("To keep writing, choose another chat with /join.")]))
+
+
 def _join_or_go_home(session: ChatSession, conversation: str) -> Done | Messages:
     if conversation != HOME:
         try:
-            return join(session, conversation)
+            return join(session, conversation, is_exact=True)
         except RefusedError:
             pass  # the name might now belong to something else
-    return join(session, HOME)
+    return join(session, HOME, is_exact=True)

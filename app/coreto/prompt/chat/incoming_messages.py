@@ -151,8 +151,11 @@ class Arrivals:
             self._rename(channel, text)
             self._announce(_("The channel {channel} is now called {name}.", channel=channel, name=text), change)
         elif change.change == "remove":
+            was_open = channel == self._session.open_conversation
             self.drop(channel)
             self._announce(_("The channel {channel} was removed.", channel=channel), change)
+            if was_open:
+                self._session.notices.add(_("To keep writing, choose another chat with /join."))
         elif change.author in self._session.ignored:  # from here on, the change is one of the topic
             return
         elif not text:

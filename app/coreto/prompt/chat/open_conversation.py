@@ -7,6 +7,7 @@ import msgspec
 from coreto.client.errors import RefusedError
 from coreto.output.results import ChatMessage, Done, Messages
 from coreto.prompt.chat.history import as_chat_messages
+from coreto.prompt.chat.typed_names import existing_conversation, matching_conversation
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.names.protection import privacy_of
 from coreto.prompt.session import ChatSession
@@ -18,14 +19,15 @@ JOIN_MESSAGES = 20
 """Messages shown on joining."""
 
 
-def join(session: ChatSession, conversation: str) -> Done | Messages:
+def join(session: ChatSession, conversation: str, *, is_exact: bool = False) -> Done | Messages:
     """Enter a channel or a direct chat, and return its latest messages.
 
-    A channel that does not exist is created. The name of a user opens the direct chat with that user.
+    A channel that does not exist is created. The name of a user opens the direct chat with that user. Unless
+    `is_exact`, so does a name in another case, and likewise for a channel.
     """
     if conversation.startswith("@"):
         session.require_user()
-        _require_existing_user(session, conversation[1:])
+        conversation = _existing_direct_chat(session, conversation)
         if privacy := privacy_of(session, conversation[1:]):
             session.notices.add(privacy)
     read_position = session.unread_counts.read_position(conversation)
@@ -35,7 +37,8 @@ def join(session: ChatSession, conversation: str) -> Done | Messages:
         if error.rule != "channel_unknown":
             raise
         new_name = session.chat.renamed_channels().get(conversation)
-        return join(session, new_name) if new_name else _create_channel(session, conversation)
+        existing_name = new_name or (conversation if is_exact else existing_conversation(session.chat, conversation))
+        return _create_channel(session, conversation) if existing_name == conversation else join(session, existing_name)
     heading = _with_topic(session, conversation)
     if not scan.scanned:
         return Done(_("You are in {channel}, where nobody has written yet.", channel=heading))
@@ -78,15 +81,16 @@ def _create_channel(session: ChatSession, channel: str) -> Done | Messages:
     return Done(message)
 
 
-def _require_existing_user(session: ChatSession, user: str) -> None:
-    if user in session.known_names.users:
-        return
+def _existing_direct_chat(session: ChatSession, typed_name: str) -> str:
+    if typed_name[1:] in session.known_names.users:
+        return typed_name
     names = session.chat.users()
     session.remember_all(users=names)
-    if user not in names:
-        raise RefusedError(
-            _("There is no user '{name}': type /users to see all users.", name=user), "refused", "user_unknown"
-        )
+    conversation = matching_conversation(typed_name, [f"@{name}" for name in names])
+    if conversation[1:] not in names:
+        message = _("There is no user '{name}': type /users to see all users.", name=typed_name[1:])
+        raise RefusedError(message, "refused", "user_unknown")
+    return conversation
 
 
 def _mark_first_new(messages: tuple[ChatMessage, ...], is_new: list[bool]) -> tuple[ChatMessage, ...]:

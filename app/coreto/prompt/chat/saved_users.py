@@ -64,6 +64,9 @@ class FileMemory:
         with suppress(OSError):  # with a full disk, the user only has to type their name again next time
             write_whole(self._file_of(saved_user.user), msgspec.json.encode(saved_user))
 
+    def has_code(self, user: str) -> bool:
+        return self._codes.has_code(user)
+
     def code_of(self, user: str, cluster: str = "") -> str:
         return self._codes.code_of(user, cluster)
 

@@ -11,16 +11,26 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from coreto.client.errors import ClientError, RefusedError
+from coreto.client.errors import ClientError
 from coreto.output.results import ChatMessage, Column, Done, Messages, Rows, Sent
 from coreto.prompt.chat.after_login import resume_conversations
 from coreto.prompt.chat.history import as_chat_messages, chat_message_of, history_page
 from coreto.prompt.chat.ignoring import scan_latest
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.chat.partial_answers import count_label, with_lower_bounds
+from coreto.prompt.chat.typed_names import existing_conversation, matching_conversation
 from coreto.prompt.errors import ChatError
+from coreto.prompt.interfaces import SavedUser
 from coreto.prompt.interpreter.command_definition import PromptCommand, arguments_of, command
-from coreto.prompt.names.protection import forget_code, log_in, log_out_before_switch, privacy_of, send_with_warning
+from coreto.prompt.names.protection import (
+    confirm_switch,
+    forget_code,
+    log_in,
+    log_out_before_switch,
+    privacy_of,
+    remove_saved_code,
+    send_with_warning,
+)
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 from coreto.wire.limits import HISTORY_ROWS_MAX, SEARCH_PLACES_MAX
@@ -44,13 +54,11 @@ SEARCH_RESULTS_MAX = 50
     has_browser_version=True,
 )
 def _login(session: ChatSession, user: str) -> Done | Messages:
-    log_out_before_switch(session, user)
+    confirm_switch(session, user)
     reply = log_in(session, user)
     session.name_dialogue.name_request = None
     user = str(reply.get("user") or user)
-    # A person who logs in under another name first leaves the conversations of the previous one.
-    if session.opens_conversations and session.user not in ("", user):
-        session.forget_user()
+    log_out_before_switch(session, user)
     session.has_external_servers = not reply.get("index")
     # Receive the direct messages that follow number `seq`.
     session.set_user(user, after=reply.get("seq"))
@@ -62,12 +70,20 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
 
 @command("/logout", N_("log out"), "/logout", also="deslogar", browser="chat", has_browser_version=True)
 def _logout(session: ChatSession) -> Done:
-    user = session.require_user()
+    abandoned_count, session.abandoned_count = session.abandoned_count, 0
+    user = session.user or session.unanswered_login or session.require_user()
+    session.unanswered_login = session.postponed_login = ""
+    session.name_dialogue.name_request = None
+    code = remove_saved_code(session, user)  # first, because the window may be closed at any moment
+    if not session.user and session.memory is not None:
+        saved_user = session.memory.recall(user)
+        session.memory.keep(SavedUser(user, saved_user.ignored if saved_user else (), logged_out=True))
     session.forget_user()
-    forget_code(session, user)
-    return Done(
-        _("You are no longer logged in as {user}, and have left all channels. Your messages are kept.", user=user)
-    )
+    forget_code(session, user, code)
+    text = _("You are no longer logged in as {user}, and have left all channels. Your messages are kept.", user=user)
+    if abandoned_count:
+        text += " " + _("Lines cancelled while waiting for the servers: {count}.", count=abandoned_count)
+    return Done(text)
 
 
 @command("/users", N_("list all users"), "/users", also="usuarios", browser="chat", has_browser_version=True)
@@ -141,7 +157,7 @@ def _join(session: ChatSession, place: str = "") -> Done | Messages:
     has_browser_version=True,
 )
 def _leave(session: ChatSession, place: str = "") -> Done:
-    place = place or session.require_conversation()
+    place = matching_conversation(place or session.require_conversation(), session.known_names.joined)
     session.leave(place)
     if session.open_conversation:
         return Done(_("You left {channel} and are in {current}.", channel=place, current=session.open_conversation))
@@ -299,12 +315,10 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
     place = place or session.require_conversation()
     # Without a number, one message more than is shown reveals whether there are older ones.
     limit = int(count or HISTORY_MESSAGES + 1)
-    try:
-        scan = scan_latest(partial(history_page, session, place), limit, session.ignored)
-    except RefusedError as error:
-        if error.rule != "channel_unknown" or not session.user or place not in session.chat.users():
-            raise
-        return _history(session, f"@{place}", count)  # the name is a user's, typed without @
+    scan = scan_latest(partial(history_page, session, place), limit, session.ignored)
+    # The servers answer for a peer who doesn't exist with an empty list.
+    if not scan.scanned and place.startswith("@") and (name := existing_conversation(session.chat, place)) != place:
+        return _history(session, name, count)
     # `scanned` has all messages that were read, and `visible` those whose authors the user does not ignore. `explain`
     # adds a warning if the scan stopped at its limit.
     if not scan.scanned:

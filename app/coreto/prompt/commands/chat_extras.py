@@ -12,6 +12,7 @@ from coreto.output.results import ChatMessage, Done, Messages, Sent
 from coreto.prompt.chat.history import all_pages, as_chat_messages
 from coreto.prompt.chat.incoming_messages import Topic, topic_sentence
 from coreto.prompt.chat.open_conversation import join
+from coreto.prompt.chat.typed_names import matching_conversation
 from coreto.prompt.chat.unread_counts import total_label
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import command
@@ -55,7 +56,7 @@ def _channel(session: ChatSession, channel: str) -> Done | Messages:
         )
     # `join` creates a missing channel. But for the former name of a renamed channel, it would open that channel.
     if session.opens_conversations and channel not in session.chat.renamed_channels():
-        return join(session, channel)
+        return join(session, channel, is_exact=True)
     try:
         session.chat.create_channel(channel, session.user)
     except RefusedError as error:
@@ -151,9 +152,12 @@ def _delete(session: ChatSession, channel: str) -> Done:
             channel=channel,
         )
         return Done(question)
+    was_open = channel == session.open_conversation
     session.chat.change_channel(user, channel, remove=True)
     session.chat.unfollow(channel)
     session.arrivals.drop(channel)
+    if was_open and not session.can_ask:  # a script expects what /leave does; a person chooses
+        session.open_latest_conversation()
     how_to_erase = _(
         'The text of its messages stays on the servers\' disks: see "Erase messages" in `{program} guide running`.',
         program=typed_program(),
@@ -184,6 +188,7 @@ def _open_channel(session: ChatSession) -> str:
 )
 def _read(session: ChatSession, place: str = "") -> Done:
     fetched = session.load_conversations()
+    place = place and matching_conversation(place, [unread.place for unread in session.unread_counts.unread()])
     chosen = [unread for unread in session.unread_counts.unread() if place in ("", unread.place)]
     if fetched is not None:  # a script has no background synchronization that would store the positions
         for unread in chosen:

@@ -15,6 +15,7 @@ from coreto.client.errors import ClientError
 from coreto.launcher.program.program_name import typed_program
 from coreto.output.render import fits_screen
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
+from coreto.prompt.chat.typed_names import matching_conversation
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.interpreter.command_definition import (
     BY_NAME,
@@ -102,6 +103,7 @@ def _ignore(session: ChatSession, user: str = "") -> Done:
     if not user:
         names = ", ".join(session.ignored) or _("nobody")
         return Done(_("You are ignoring: {names}.", names=names))
+    user = matching_conversation(user, {*session.ignored, *session.known_names.users})
     if user == session.user:
         raise ChatError(_("You can't ignore yourself: your own messages are always shown."))
     if user in session.ignored:

@@ -191,8 +191,6 @@ class Reading(msgspec.Struct, frozen=True):
     command: PromptCommand
     user: str
     rest: str
-    is_exact: bool
-    """Whether the name was typed with its own case and accents."""
 
 
 COMMANDS: list[PromptCommand] = []

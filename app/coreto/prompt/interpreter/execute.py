@@ -21,14 +21,15 @@ from coreto.client.directory import log_warning
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
 from coreto.client.refusals import translated_refusal
 from coreto.output.results import Done, Messages, Result
+from coreto.prompt.chat.typed_names import existing_conversation
 from coreto.prompt.cluster.absent_voters import absent_voter_text
 from coreto.prompt.cluster.coordinator_name import resolve_arguments
 from coreto.prompt.cluster.state import no_server_text
 from coreto.prompt.errors import FAILURES, ChatError, UsageError
-from coreto.prompt.interpreter.destination_doubt import destination_question, may_name_destination
+from coreto.prompt.interpreter.destination_doubt import destination_question, is_mistyped_join
 from coreto.prompt.interpreter.name_question import ask_which, longer_name_hint, readings_of, take_answer
 from coreto.prompt.interpreter.name_suggestions import nearest
-from coreto.prompt.interpreter.parse import Parsed, is_command, parse
+from coreto.prompt.interpreter.parse import Parsed, command_of, is_command, parse, tries_to_open
 from coreto.prompt.interpreter.spaced_names import is_certain, parse_reading
 from coreto.prompt.names.dialogue import CodeError, looks_like_login
 from coreto.prompt.names.protection import NO, YES, answer_banner, login_line, offer_protection
@@ -45,16 +46,30 @@ READ_ONLY_COMMANDS = ("history", "search", "users", "channels", "export", "statu
 """Commands that store nothing. The usual error during an outage is about a write, so they get another one."""
 SENDING_COMMANDS = ("", "publish", "me")
 """Commands whose own error says whether the message may have been stored, and is therefore kept."""
+NAME_ARGUMENTS = {"message": "user", "publish": "channel", "history": "place", "export": "place"}
+"""For each command, the argument whose case doesn't matter. /delete is missing on purpose: it needs the exact name."""
 
 
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
     try:
         return _execute(session, line)
-    except FAILURES:
-        if may_name_destination(line):
-            session.is_destination_in_doubt = True
+    except FAILURES as error:
+        if _has_failed_to_open(session, line, error):
+            session.close_conversation()
         raise
+
+
+def _has_failed_to_open(session: ChatSession, line: str, error: Exception) -> bool:
+    """Whether a line that failed was meant to open another conversation. A script's typos are not guessed at."""
+    command = command_of(line)
+    name = command.name if command else ""
+    if line.split()[1:] == [session.open_conversation]:
+        return False
+    if not session.can_ask:
+        return name == "join" and tries_to_open(line)
+    lacks_text = name == "message" and isinstance(error, UsageError) and len(line.split()) > 1  # `/msg Bia Souza`
+    return lacks_text or tries_to_open(line)
 
 
 def _execute(session: ChatSession, line: str) -> Result:
@@ -72,12 +87,13 @@ def _execute(session: ChatSession, line: str) -> Result:
     else:
         # No yes, so a direct message that was held back with a warning must not be sent without another.
         session.name_dialogue.message_to_confirm = None
+        if is_mistyped_join(pending_command):
+            session.close_conversation()
         if pending_command and answer in NO:
             session.name_dialogue.command_to_confirm = ""
             return Done(_("Nothing was sent or changed."))
         _report_dropped_command(session, pending_command, line)
-    is_chatting = bool(session.user and session.open_conversation)
-    if session.can_ask and looks_like_login(line) and not is_chatting:
+    if session.can_ask and looks_like_login(line) and not session.is_chatting:
         line = f"/{line.strip()}"  # without the slash, the whole line with its code could be taken as a name
     banner_outcome = answer_banner(session, line)
     if isinstance(banner_outcome, Done):
@@ -141,7 +157,7 @@ def _question_about(session: ChatSession, parsed: Parsed, line: str, pending_com
 def _run(session: ChatSession, parsed: Parsed, line: str) -> Result:
     """Run the command of a line, and explain a refusal."""
     try:
-        result = _call(session, parsed)
+        result = _call_with_existing_name(session, parsed)
     except RefusedError as error:
         # A message to a channel that was just renamed is sent again, under the new name.
         if error.rule != "channel_unknown" or parsed.command.name or not _follow_rename(session):
@@ -175,6 +191,23 @@ def execute_alone(session: ChatSession, line: str, user: str) -> Result:
     if user:
         execute(session, f'/login "{user}"')
     return execute(session, line)
+
+
+def _call_with_existing_name(session: ChatSession, parsed: Parsed) -> Result:
+    """Run a command. If the servers don't know its channel or user, try the name that differs only in case."""
+    try:
+        return _call(session, parsed)
+    except RefusedError as error:
+        key = NAME_ARGUMENTS.get(parsed.command.name, "")
+        if error.rule not in ("channel_unknown", "user_unknown") or key not in parsed.arguments:
+            raise
+        sign = "@" if key == "user" else ""
+        typed_name = sign + parsed.arguments[key]
+        name = existing_conversation(session.chat, typed_name)
+        would_change_audience = key == "channel" and name.startswith("@")
+        if name == typed_name or would_change_audience:
+            raise
+    return _call(session, Parsed(parsed.command, parsed.arguments | {key: name.removeprefix(sign)}))
 
 
 def _call(session: ChatSession, parsed: Parsed) -> Result:
@@ -250,7 +283,7 @@ def _follow_rename(session: ChatSession) -> bool:
 def _guess_intent(session: ChatSession, parsed: Parsed) -> Parsed:
     """Guess what the user meant by a line that cannot be sent as a message: a command without its slash, or a user
     name."""
-    if parsed.command.name or (session.user and session.open_conversation):
+    if parsed.command.name or session.is_chatting:
         return parsed
     text = parsed.arguments["text"]
     with suppress(ChatError):

@@ -16,7 +16,8 @@ line is *stuck* if it has begun, and has waited for the servers for a while.
   and `here` uses another. The roles carry out faults in the order in which they were handed over, so the effects keep
   the order of the lines.
 
-/quit overtakes nothing.
+/quit overtakes nothing. A person's /logout overtakes everything that is stuck, and cancels the earlier lines in `chat`:
+the person is about to walk away.
 """
 
 from __future__ import annotations
@@ -28,16 +29,20 @@ import time
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
+from functools import partial
 from typing import Any, TypeVar, get_args
 
 from coreto.client.errors import new_cancel_token
 from coreto.launcher.program import stop_request
 from coreto.net import seeded_delays
 from coreto.net.cancellation import run_cancellable
-from coreto.prompt.interpreter.parse import Lane, is_urgent, lane_of, passes_faults
+from coreto.prompt.interpreter.parse import Lane, is_logout, is_urgent, lane_of, passes_faults
 
 WAITING_SECONDS = 0.5
 """After this many seconds, a line that needs the servers is shown as waiting, and counts as stuck."""
+
+LOGOUT_GRACE_SECONDS = 1.0
+"""A stuck line gets this much more time before /logout cancels it, so that it survives an election."""
 
 HANDED_OVER_MAX = 16
 """Maximum faults that wait for their confirmation at the same time."""
@@ -80,6 +85,8 @@ class Lanes:
         before a line overtakes an earlier one, but not for an urgent command, which was typed for that purpose."""
         self._max_wait = max_wait
         self._on_overtake = on_overtake
+        self.on_abandon: Callable[[int], None] | None = None
+        """Called with the number of lines that a /logout has cancelled. If None, as in a script, /logout waits."""
         # `here` has a spare thread for each fault that is handed over. Its lines still begin one by one, because each
         # waits for its turn in `_run_in_order`.
         self._executors = {
@@ -98,12 +105,15 @@ class Lanes:
         """Execute a line with `run`, after the lines that were submitted before it."""
         lane = lane_of(line)
         is_urgent_line = is_urgent(line)
+        is_hurried_logout = self.on_abandon is not None and is_logout(line)
+        if is_hurried_logout:
+            lane, is_urgent_line, run = "here", True, partial(self._log_out, run)
         with self._changed:
             pending_line = PendingLine(position=next(self._positions), lane=lane)
             future = self._executors[lane].submit(self._run_in_order, pending_line, run, is_reported=not is_urgent_line)
             pending_line.future = future
             self._queues[lane].append(pending_line)
-            if passes_faults(line):  # true of every urgent line too; the lines before it get its right to overtake
+            if is_urgent_line or passes_faults(line):  # the lines before it get its right to overtake
                 for unfinished_line in itertools.chain(*self._queues.values()):
                     unfinished_line.is_urgent |= is_urgent_line
                     unfinished_line.passes_faults = True
@@ -163,6 +173,28 @@ class Lanes:
             executor.shutdown(wait=False, cancel_futures=True)
         for executor in self._executors.values():
             executor.shutdown()
+
+    def _log_out(self, run: Callable[[], Outcome]) -> Outcome:
+        """Run /logout once the earlier lines in `chat` have finished, or were cancelled because one is stuck."""
+        position = self._current.line.position
+
+        def earlier_lines() -> list[PendingLine]:
+            return [line for line in self._queues["chat"] if line.position < position and not line.future.done()]
+
+        with self._changed:
+            while lines := earlier_lines():
+                seconds = self._stuck_at(lines[0]) + LOGOUT_GRACE_SECONDS - time.monotonic()
+                if seconds <= 0 or self._is_closed:
+                    break
+                self._changed.wait(min(seconds, LOGOUT_GRACE_SECONDS))
+            for line in lines:
+                line.token.cancel()
+                line.future.cancel()
+            self._changed.notify_all()
+            if lines and self.on_abandon is not None:
+                self.on_abandon(len(lines))
+            self._changed.wait_for(lambda: not earlier_lines())
+        return run()
 
     def _first_lines(self) -> list[PendingLine]:
         """Return the unfinished lines of each queue, up to the first that is not handed over.

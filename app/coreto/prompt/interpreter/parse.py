@@ -69,9 +69,28 @@ def is_command(line: str) -> bool:
 def lane_of(line: str) -> Lane:
     """Return the queue that executes a line (see the module `execution_lanes`)."""
     command = command_of(line)
-    if command is None:
-        return "here"
+    if command is None:  # a mistyped /join affects only the messages after it, so it keeps its place among them
+        return "chat" if tries_to_open(line) else "here"
     return _QUEUES.get(command.name) or _QUEUES_OF_GROUPS.get(command.group, "here")
+
+
+def tries_to_open(line: str) -> bool:
+    """Whether a line is probably meant to open a conversation: /join, /channel, a mistyped /join, or a name alone after
+    /message or after a command that resembles none."""
+    words = re.split(r"\s+|(?=@)", bare(line)[1:], maxsplit=1)
+    if not is_command(line) or len(words) == 1:
+        return False
+    typed_name, argument = words
+    command = command_named(typed_name)
+    meant = {command.name} if command else {suggestion.name for suggestion in suggested_commands(typed_name)}
+    if meant & {"join", "channel"}:
+        return True
+    is_only_a_name = not _take_word(argument)[1]
+    return is_only_a_name and (not meant or "message" in meant)
+
+
+def is_logout(line: str) -> bool:
+    return command_of(line) is BY_NAME["logout"] and len(bare(line).split()) == 1
 
 
 def is_urgent(line: str) -> bool:

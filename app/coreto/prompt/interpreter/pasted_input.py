@@ -9,6 +9,7 @@ import re
 from typing import Literal
 
 from coreto.prompt.commands import PLAIN_TEXT
+from coreto.prompt.interpreter.destination_doubt import USES_OPEN_CONVERSATION
 from coreto.prompt.interpreter.parse import command_of, is_command, parse
 from coreto.texts import ExplainedError
 from coreto.texts.user_text import bare
@@ -63,6 +64,15 @@ def may_continue(line: str) -> bool:
     """Whether a line is a command whose text may continue on the next line. An unknown command might be one."""
     command = command_of(line)
     return is_command(line) and (command is None or command.takes_text)
+
+
+def takes_pasted_lines(line: str) -> bool:
+    """Whether lines that arrive together with this one, without being marked as a paste, belong to its text.
+
+    They do if they would otherwise go astray. After /me, they go to the same conversation either way.
+    """
+    command = command_of(line)
+    return may_continue(line) and (command is None or command.name not in USES_OPEN_CONVERSATION)
 
 
 def is_script(text: str) -> bool:

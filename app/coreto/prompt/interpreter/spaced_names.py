@@ -58,8 +58,9 @@ class UnquotedName(NamedTuple):
             beginning = self.text[: word.end()]
             rest = self.text[word.end() :]
             for typed_name in dict.fromkeys([beginning, beginning.rstrip(_PUNCTUATION + HIDDEN)]):
-                for user in users_by_key.get(_key(typed_name), ()):
-                    readings.append(Reading(self.command, user, rest, is_exact=user == typed_name))
+                matches = users_by_key.get(_key(typed_name), [])
+                for user in [typed_name] if typed_name in matches else matches:
+                    readings.append(Reading(self.command, user, rest))
         if not any(" " in reading.user for reading in readings):
             return []
         return [*filter(_is_valid, readings[:-1]), readings[-1]]
@@ -84,7 +85,7 @@ def unquoted_name_in(line: str) -> UnquotedName | None:
 
 def is_certain(readings: list[Reading]) -> bool:
     """Whether a line can be executed without a question."""
-    return len(readings) == 1 and readings[0].is_exact
+    return len(readings) == 1
 
 
 def _key(name: str) -> str:

@@ -70,6 +70,8 @@ class NameDialogue:
         """If not empty, the prompt has asked for the code of this name, and reads the next line as that code."""
         self.typed_code = ""
         """The code for the next /login."""
+        self.code_to_confirm = ""
+        """The code that was typed with a /login which waits for a yes."""
         self.is_offering = False
         """Whether the prompt has offered to protect the user's name, and reads the next line as yes or no."""
         self.postponed_command = ""

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from coreto.client.errors import ClientError, RefusedError
+from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.net.security import is_network_address
 from coreto.output.results import Done
 from coreto.prompt.errors import ChatError
@@ -33,6 +33,8 @@ RECEIVER_WARNINGS = ("receiver_admitted", "receiver_changed")
 """The rules with which the servers refuse a direct message whose recipient's name may have passed to another person."""
 ASK = ("ask", "pedir", "?")
 """Answers with which a user who lacks the code asks the teacher for the name."""
+_FINAL_REFUSALS = ("refused", "bad_request")
+"""Error codes that reject the request itself. The others report an outage."""
 
 
 def answer_banner(session: ChatSession, line: str) -> str | Done:
@@ -71,7 +73,8 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
             dialogue.ask_code(awaits_code_of)
             raise CodeError(_(SENTENCES["name_code_form"]))
         dialogue.typed_code = code_in(answer)
-        return login_line(awaits_code_of)
+        dialogue.command_to_confirm = login_line(awaits_code_of)  # the user said yes before being asked for the code
+        return dialogue.command_to_confirm
     return _take_code(session, answer) if resembles_code(answer) else line
 
 
@@ -125,46 +128,80 @@ def _unprotected_notice() -> str:
 
 def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
     """Log in with the typed or remembered code, if there is one. If the name needs another, ask for it."""
-    chat = session.chat
-    memory = session.memory
     typed_code = session.name_dialogue.typed_code
     session.name_dialogue.typed_code = ""
-    code = typed_code or chat.codes.of(user)
-    if not code and memory:
-        code = memory.code_of(user)
-    if code:
-        try:
-            # `protect` checks the code. If the teacher has freed the name meanwhile, it also protects the name again.
-            _save_code(session, user, chat.protect(user, code))
-        except RefusedError as refusal:
-            if refusal.code not in ("refused", "bad_request"):
-                raise
-            chat.codes.forget(user)  # the login says whether the name can be used without it
+    session.unanswered_login = user
+    try:
+        reply = _log_in(session, user, typed_code)
+    except RefusedError as refusal:
+        if refusal.code in _FINAL_REFUSALS:
+            session.unanswered_login = ""
+        if refusal.rule == "name_protected":
+            session.name_dialogue.ask_code(user)
+        raise
+    session.unanswered_login = session.postponed_login = ""
+    return reply
+
+
+def _log_in(session: ChatSession, user: str, typed_code: str) -> Mapping[str, Any]:
+    chat = session.chat
+    known_code = chat.codes.of(user)
+    code = typed_code or known_code or _saved_code(session, user)
+    if typed_code and known_code:  # a wrong one is an error, and the known one stays
+        _save_code(session, user, chat.protect(user, typed_code))
+    elif code and not _try_code(session, user, code):
+        chat.codes.forget(user)  # the login says whether the name can be used without it
     try:
         return chat.login(user)
     except RefusedError as refusal:
-        if refusal.rule != "name_protected":
+        # A restored backup has the same names and codes, but is a new cluster.
+        latest_code = session.memory.code_of(user) if session.memory and not code else ""
+        if refusal.rule != "name_protected" or not latest_code or not _try_code(session, user, latest_code):
             raise
-        # The cluster may have had another address when the code was saved. If so, try once more with that code.
-        cluster = _cluster_id(session) if memory and not typed_code else ""
-        if memory and cluster and (code := memory.code_of(user, cluster)):
-            session.name_dialogue.typed_code = code
-            return log_in(session, user)
-        session.name_dialogue.ask_code(user)
-        raise
+    return chat.login(user)
+
+
+def _saved_code(session: ChatSession, user: str) -> str:
+    """Return the code that this machine has for a name in this cluster."""
+    if session.memory is None or not session.memory.has_code(user):
+        return ""
+    return session.memory.code_of(user, _cluster_id(session))
+
+
+def _try_code(session: ChatSession, user: str, code: str) -> bool:
+    """Keep a code if the servers accept it. If the teacher has freed the name meanwhile, this protects it again."""
+    try:
+        _save_code(session, user, session.chat.protect(user, code))
+    except RefusedError as refusal:
+        if refusal.code not in _FINAL_REFUSALS:
+            raise
+        return False
+    return True
 
 
 def _save_code(session: ChatSession, user: str, code: str) -> None:
-    """Remember a code, so that it is never sent as a message, and keep it on disk. An empty one forgets it there."""
+    """Remember a code, so that it is never sent as a message, and keep it on disk."""
     session.name_dialogue.codes.add(code)
     if session.memory is not None:
         session.memory.keep_code(user, code, _cluster_id(session))
 
 
+def remove_saved_code(session: ChatSession, user: str) -> str:
+    """Delete a name's code from the disk, without asking the servers anything, and return it."""
+    code = session.chat.codes.of(user)
+    if session.memory is not None:
+        code = code or session.memory.code_of(user, session.cluster.cluster)
+        session.memory.keep_code(user, "", session.cluster.cluster)
+    return code
+
+
 def _cluster_id(session: ChatSession) -> str:
-    with suppress(ClientError):
+    try:
         return session.cluster.cluster or str(session.chat.status().get("cluster") or "")
-    return ""
+    except GivenUpError:
+        raise
+    except ClientError:
+        return ""
 
 
 def name_greeting(session: ChatSession, *, is_first: bool) -> str:
@@ -273,39 +310,55 @@ def renew_code(session: ChatSession, user: str) -> Done:
     return _show_code(session, user, code)
 
 
-def log_out_before_switch(session: ChatSession, next_user: str) -> None:
-    """Log a protected user out before another logs in, so that their code isn't left behind.
+def _would_leave_code(session: ChatSession, next_user: str) -> bool:
+    """Whether another login would leave a student's code on this machine. The teacher's machine needs no codes, and a
+    script keeps its own."""
+    is_student = session.name_dialogue.is_with_person and session.control is None
+    return is_student and session.user not in ("", next_user) and bool(session.chat.codes.of(session.user))
 
-    This may be the only copy of the code, so raise `ChatError` first, and let a yes go on. The code isn't shown,
-    because the next student may be the one typing. The teacher's machine needs no codes, and a script keeps its own.
+
+def confirm_switch(session: ChatSession, next_user: str) -> None:
+    """Raise `ChatError` before a login that deletes the current user's code, and let a yes go on.
+
+    This may be the only copy of the code. It isn't shown, because the next student may be the one typing.
     """
     dialogue = session.name_dialogue
-    user = session.user
-    is_student = dialogue.is_with_person and session.control is None
-    if not is_student or user in ("", next_user) or not session.chat.codes.of(user):
-        return
     line = login_line(next_user)
-    if dialogue.command_to_confirm != line:
-        session.pending_command = dialogue.command_to_confirm = line
-        dialogue.typed_code = ""  # after a no, it would be used for the next login under any name
-        raise ChatError(
-            _(
-                "This logs {user} out and removes their code from this machine. If you are {user}, first type "
-                "/protect and write down the code. To continue, type yes.",
-                user=user,
-            )
+    is_confirmed = dialogue.command_to_confirm == line
+    confirmed_code = dialogue.code_to_confirm if is_confirmed else ""
+    dialogue.command_to_confirm = dialogue.code_to_confirm = ""
+    if is_confirmed or not _would_leave_code(session, next_user):
+        dialogue.typed_code = dialogue.typed_code or confirmed_code
+        return
+    session.pending_command = dialogue.command_to_confirm = line
+    # After a no, `typed_code` would be used for the next login under any name.
+    dialogue.code_to_confirm, dialogue.typed_code = dialogue.typed_code, ""
+    raise ChatError(
+        _(
+            "This logs {user} out and removes their code from this machine. If you are {user}, first type "
+            "/protect and write down the code. To continue, type yes.",
+            user=session.user,
         )
-    dialogue.command_to_confirm = ""
-    session.forget_user()
-    session.chat.codes.forget(user)
-    _save_code(session, user, "")
+    )
 
 
-def forget_code(session: ChatSession, user: str) -> None:
-    """Remove a code from this machine. Show it one last time, unless this window may be on a projector."""
-    code = session.chat.codes.of(user)
+def log_out_before_switch(session: ChatSession, next_user: str) -> None:
+    """Log the previous person out, once the servers have accepted the login of `next_user`."""
+    user = session.user
+    if not session.opens_conversations or user in ("", next_user):
+        return
+    removes_code = _would_leave_code(session, next_user)
+    if removes_code:
+        remove_saved_code(session, user)
+    # Anybody can read an unprotected name's messages, so erasing the scrollback would hide nothing.
+    session.forget_user(erases_screen=bool(session.chat.codes.of(user)))
+    if removes_code:
+        session.chat.codes.forget(user)
+
+
+def forget_code(session: ChatSession, user: str, code: str) -> None:
+    """Stop using a name's code. Show it one last time, unless this window may be on a projector."""
     session.chat.codes.forget(user)
-    _save_code(session, user, "")
     if code and session.name_dialogue.is_with_person and session.control is None:
         _put_in_banner(session, _("Write down your code, since this machine no longer stores it: {code}", code=code))
 

@@ -1,9 +1,10 @@
 """Stores the codes of protected names in files under the user's account.
 
-Each cluster address has a folder, with one file for each name. A file has the code and the cluster's id, so the code is
-found again when the cluster has a new address, and is never sent to another cluster.
+Each cluster address has a folder. A name's *main* file, `HASH.code`, has the code that was last used at that address,
+and the cluster's id. With the id, the code is found again when the cluster has a new address. When another cluster uses
+the same address, the main file is set aside as `HASH.CLUSTER.code`.
 
-The name of a file is a hash of the user's name. On a network file system, the hash includes the host name: the
+HASH is a hash of the user's name. On a network file system, the hash includes the host name: the
 computers of a lab may share one account and its home folder, and must not use each other's codes. On the computer's own
 disk, the host name is left out, because a laptop may get a different one on each network.
 """
@@ -38,50 +39,68 @@ class SavedCodes:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
+    def has_code(self, user: str) -> bool:
+        return bool(self._saved(user))
+
     def code_of(self, user: str, cluster: str = "") -> str:
-        """Return the code that was stored for this address or, if `cluster` is given, for that cluster at another."""
-        if cluster:
-            files = self._files_at_other_addresses(user, cluster)
-        else:
-            files = [self._folder / name for name in self._file_names(user)]
-        for file in files:
-            if code := code_in(_read(file).code):
-                return code
-        return ""
+        """Return a name's code in a cluster. Without `cluster`, return the one that was last used at this address."""
+        return next((saved.code for path, saved in self._saved(user).items() if self._fits(path, saved, cluster)), "")
 
     def keep(self, user: str, code: str, cluster: str = "") -> None:
         """Store a code in place of all others for this name in this cluster. An empty code deletes them."""
-        current_file, *older_files = (self._folder / name for name in self._file_names(user))
+        main_file = self._folder / f"{self._hashes(user)[0]}.code"
+        saved_files = self._saved(user)
+        # A restored backup shares its codes with the original cluster, so a logout deletes every copy of the code.
+        obsolete_code = code or self.code_of(user, cluster)
+        obsolete_files = [
+            path
+            for path, saved in saved_files.items()
+            if (cluster and saved.cluster == cluster) or (saved.code == obsolete_code and not (code and saved.cluster))
+        ]
         with suppress(OSError):  # this prompt still has the code, and /protect shows it
             if code:
                 make_folder(self._folder)
-                write_whole(current_file, f"{code}\n{cluster}".encode())
-            else:
-                current_file.unlink(missing_ok=True)
-            for file in (*older_files, *self._files_at_other_addresses(user, cluster)):
-                file.unlink(missing_ok=True)
+                if main_file in saved_files and main_file not in obsolete_files:
+                    other = saved_files[main_file]
+                    write_whole(main_file.with_suffix(f".{_hash(other.cluster)}.code"), "\n".join(other).encode())
+                write_whole(main_file, f"{code}\n{cluster}".encode())
+            for path in obsolete_files:
+                if not code or path != main_file:
+                    path.unlink(missing_ok=True)
 
-    def _file_names(self, user: str) -> list[str]:
-        """Return the name of the file to write, and then that of a file which an earlier version may have written."""
+    def _fits(self, path: Path, saved: _CodeFile, cluster: str) -> bool:
+        """Whether a file has a code for this cluster. If either id is unknown, only the address can tell."""
+        if cluster and saved.cluster:
+            return saved.cluster == cluster
+        is_set_aside = len(path.suffixes) > 1
+        return path.parent == self._folder and (bool(cluster) or not is_set_aside)
+
+    def _saved(self, user: str) -> dict[Path, _CodeFile]:
+        """Return a name's files at all addresses, with those that know their cluster first."""
+        paths: list[Path] = []
+        with suppress(OSError):
+            for name_hash in self._hashes(user):
+                paths += sorted(self._folder.glob(f"{name_hash}*.code"))
+            paths += sorted(self._folder.parent.glob(f"*/{self._hashes(user)[0]}*.code"))
+        files = [(path, saved) for path in paths if (saved := _read(path)).code]
+        return dict(sorted(files, key=lambda file: not file[1].cluster))
+
+    def _hashes(self, user: str) -> list[str]:
+        """Return the hash in the name of the file to write, and then one that an earlier version may have used."""
         keys = [f"{user}\n{socket.gethostname()}"]
         if is_on_own_disk(self._folder):
             keys.insert(0, f"{user}\n")
-        return [f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.code" for key in keys]
+        return [_hash(key) for key in keys]
 
-    def _files_at_other_addresses(self, user: str, cluster: str) -> list[Path]:
-        if not cluster:
-            return []
-        with suppress(OSError):
-            file_name = self._file_names(user)[0]
-            files = sorted(self._folder.parent.glob(f"*/{file_name}"))
-            return [file for file in files if file.parent != self._folder and _read(file).cluster == cluster]
-        return []
+
+def _hash(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:32]
 
 
 def _read(path: Path) -> _CodeFile:
     with suppress(OSError), path.open(encoding="ascii", errors="replace") as file:
         code, _newline, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
-        return _CodeFile(code, cluster.strip())
+        return _CodeFile(code_in(code), cluster.strip())
     return _CodeFile(code="", cluster="")
 
 

@@ -17,7 +17,8 @@ from prompt_toolkit.keys import Keys
 from prompt_toolkit.search import stop_search
 
 from coreto.prompt.interpreter.completion import suggest
-from coreto.prompt.interpreter.pasted_input import is_script, may_continue
+from coreto.prompt.interpreter.pasted_input import is_script, takes_pasted_lines
+from coreto.prompt.screen.line_feeds import LineFeeds
 from coreto.prompt.session import ChatSession
 
 ESCAPE_SECONDS = 0.05
@@ -29,6 +30,8 @@ _UNKNOWN_SEQUENCE = re.compile(r"\[[0-?]*[$@-~]|O(?:[EM]|[\d;]+[A-Z])")
 """What follows ESC in a key that prompt-toolkit doesn't know, and would insert as text."""
 _MODIFIED_ENTER = re.compile(r"[\r\n]|O\d*M|\[13;\d+u|\[27;\d+;13~")
 """What follows ESC for Alt-Enter, and for Shift-Enter in Konsole, kitty and xterm."""
+_COLOUR_CODE = Keys.Vt100MouseEvent
+"""prompt-toolkit takes a pasted `ESC [31m` for a mouse event, and then fails to parse it."""
 _BACKWARD_ALT_KEYS = {"b": "backward-word", Keys.Left: "backward-word", Keys.Backspace: "backward-kill-word"}
 _FORWARD_ALT_KEYS = {"f": "forward-word", Keys.Right: "forward-word", "d": "kill-word"}
 
@@ -47,14 +50,16 @@ class NameCompleter(Completer):
 
 
 def key_bindings(
-    on_empty_cancel: Callable[[], None], on_unclear_enter: Callable[[str], None] = lambda _line: None
+    on_empty_cancel: Callable[[], None],
+    on_escape: Callable[[], None] = lambda: None,
+    line_feeds: LineFeeds | None = None,
 ) -> KeyBindings:
     """Return the key bindings of the prompt.
 
     Ctrl-C ends a search through earlier lines. Otherwise it clears the line, or calls `on_empty_cancel` if the line is
-    empty. `on_unclear_enter` receives a line that was ended by either Enter or Ctrl-J.
+    empty. Esc calls `on_escape` if it has no menu or search to close.
     """
-    bindings = ignored_keys()
+    bindings = ignored_keys(on_escape)
 
     @bindings.add("c-c")
     def _clear(event: KeyPressEvent) -> None:
@@ -66,32 +71,22 @@ def key_bindings(
             on_empty_cancel()
 
     _bind_unmarked_pastes(bindings)
-    _bind_line_feed(bindings, on_unclear_enter)
+    _bind_line_feed(bindings, line_feeds or LineFeeds())
     return bindings
 
 
-def _bind_line_feed(bindings: KeyBindings, on_unclear_enter: Callable[[str], None]) -> None:
-    """Make Ctrl-J (LF) begin a new line, once the terminal has sent CR for Enter. Some terminals send LF for both."""
-    has_seen_cr = False
-    has_seen_lf = False
-
-    @bindings.add("enter", filter=Condition(lambda: not has_seen_cr and _current_key().data == "\r"))
+def _bind_line_feed(bindings: KeyBindings, line_feeds: LineFeeds) -> None:
+    @bindings.add("enter", filter=Condition(lambda: not line_feeds.has_seen_cr and _current_key().data == "\r"))
     def _note_carriage_return(event: KeyPressEvent) -> None:
-        nonlocal has_seen_cr
-        has_seen_cr = True
+        line_feeds.has_seen_cr = True
         event.key_processor.feed(event.key_sequence[0], first=True)
 
     @bindings.add("c-j")
     def _handle_line_feed(event: KeyPressEvent) -> None:
-        nonlocal has_seen_lf
-        buffer = event.current_buffer
-        if has_seen_cr and buffer.text and not is_searching():
-            buffer.insert_text("\n")
-            return
-        if not has_seen_cr and not has_seen_lf:
-            on_unclear_enter(buffer.text)
-        has_seen_lf = True
-        event.key_processor.feed(KeyPress(Keys.Enter, "\n"), first=True)
+        if is_searching() or line_feeds.is_enter(event):
+            event.key_processor.feed(KeyPress(Keys.Enter, "\n"), first=True)
+        else:
+            event.current_buffer.insert_text("\n")
 
 
 def _bind_unmarked_pastes(bindings: KeyBindings) -> None:
@@ -105,9 +100,9 @@ def _bind_unmarked_pastes(bindings: KeyBindings) -> None:
     def is_pasting() -> bool:
         app = get_app()
         waiting_keys = app.key_processor.input_queue
-        has_more_text = bool(waiting_keys) and _is_text(waiting_keys[0])
+        has_more_text = bool(waiting_keys) and (_is_text(waiting_keys[0]) or waiting_keys[0].key == _COLOUR_CODE)
         text = app.current_buffer.text
-        if not may_continue(text):
+        if not takes_pasted_lines(text):
             return False
         if "\n" in text:
             return has_more_text or time.monotonic() < pasting_until
@@ -126,7 +121,7 @@ def _is_text(key: KeyPress) -> bool:
     return key.data.isprintable() or key.data.isspace()
 
 
-def ignored_keys() -> KeyBindings:
+def ignored_keys(on_escape: Callable[[], None] = lambda: None) -> KeyBindings:
     """Return bindings that stop special keys from inserting characters or swallowing the next key.
 
     Either would turn `/message bia …` into a message for the open channel.
@@ -140,6 +135,7 @@ def ignored_keys() -> KeyBindings:
     @bindings.add("c-@")  # starts a selection, during which typing is ignored
     @bindings.add("c-o")  # sends the line
     @bindings.add("c-z")  # inserts an invisible character
+    @bindings.add(_COLOUR_CODE)
     @bindings.add("c-s", filter=~is_searching)  # takes the next line as a search term
     @bindings.add(Keys.Any, filter=Condition(lambda: isinstance(_current_key().key, Keys)))  # any unbound special key
     def _ignore(_event: KeyPressEvent) -> None:
@@ -150,7 +146,10 @@ def ignored_keys() -> KeyBindings:
     def _begin_line(event: KeyPressEvent) -> None:
         event.current_buffer.insert_text("\n")
 
-    bindings.add("escape", eager=True)(_handle_escape)
+    @bindings.add("escape", eager=True)
+    def _escape(event: KeyPressEvent) -> None:
+        _handle_escape(event, on_escape)
+
     return bindings
 
 
@@ -159,12 +158,11 @@ def _current_key() -> KeyPress:
     return keys[0] if keys else KeyPress(" ")
 
 
-def _handle_escape(event: KeyPressEvent) -> None:
+def _handle_escape(event: KeyPressEvent, on_escape: Callable[[], None]) -> None:
     """Handle the Esc key, or a key whose sequence begins with ESC. The rest of a sequence is already in the queue."""
     buffer = event.current_buffer
     waiting_keys = event.key_processor.input_queue
     following = "".join(key.data if len(key.data) == 1 else "\0" for key in islice(waiting_keys, SEQUENCE_LENGTH_MAX))
-    # Alt-B can't be told from a quick Esc and B, so it is a letter unless there is a word to move over.
     alt_keys = {
         **(_BACKWARD_ALT_KEYS if buffer.document.text_before_cursor else {}),
         **(_FORWARD_ALT_KEYS if buffer.document.text_after_cursor else {}),
@@ -180,5 +178,18 @@ def _handle_escape(event: KeyPressEvent) -> None:
         buffer.cancel_completion()
     elif waiting_keys and waiting_keys[0].key in alt_keys:
         get_by_name(alt_keys[waiting_keys.popleft().key]).call(event)
+    elif _is_alt_key(following):
+        waiting_keys.popleft()
+    elif buffer.complete_state is None and not waiting_keys:
+        on_escape()
     else:
         buffer.cancel_completion()
+
+
+def _is_alt_key(following: str) -> bool:
+    """Whether ESC and the next character are one key, such as Alt-1, and not Esc with text after it.
+
+    The slash always counts as text: without it, a command would be sent as a message.
+    """
+    character, after = following[:1], following[1:2]
+    return character.isprintable() and character not in ("", "/") and after in ("", "/")

@@ -14,7 +14,7 @@ import math
 import threading
 from collections import deque
 from collections.abc import Iterable, Iterator
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any, TextIO
 from weakref import WeakSet
@@ -30,8 +30,8 @@ from coreto.output.tables import screen_reader_lines
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
-from coreto.prompt.interpreter.input_gate import Batch, InputGate
-from coreto.prompt.interpreter.pasted_input import is_script, may_continue
+from coreto.prompt.interpreter.input_gate import Batch, Decision, InputGate
+from coreto.prompt.interpreter.pasted_input import is_script, takes_pasted_lines
 from coreto.prompt.screen.waiting_input import has_waiting_input
 from coreto.prompt.session import ChatSession, Mode
 from coreto.texts import _
@@ -82,6 +82,8 @@ class LineMode:
         max_wait = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
         # With JSON, no line overtakes another, so the results keep the order of the lines.
         self._queues = Lanes(math.inf if as_data else max_wait, self._report_overtaking)
+        if is_spoken:
+            self._queues.on_abandon = session.on_abandon
         # Only a person's later lines may overtake a fault that waits for its confirmation (see `execution_lanes`).
         if is_spoken and session.control is not None:
             session.control.on_handed_over = self._queues.hand_over
@@ -115,7 +117,8 @@ class LineMode:
                 background.repeat("prompt-places", SYNC_SECONDS, session.sync_read_positions)
             else:
                 background.repeat("prompt-news", PIPED_SECONDS, self._show_between_lines)
-            for line in lines_to_execute(self._read_lines(prepare_input(source)), live=live):
+            lines = self._read_lines(prepare_input(source))
+            for line in filter(bare, lines) if self._is_spoken else lines_to_execute(lines, live=live):
                 if self._is_spoken:
                     self._submit_typed(line)
                 else:
@@ -148,21 +151,26 @@ class LineMode:
             self._awaits_line = False
             # A banner is a question about a name, or a name's code, that stays until the next line.
             if self._session.name_dialogue.banner and not bare(line):  # Enter alone answers a banner
-                self.submit("")  # `lines_to_execute` skips blank lines
+                self.submit("")  # `run` skips blank lines
             yield from _with_pasted_lines(line, source) if self._is_spoken else [line]
             self._awaits_line = True
         self._awaits_line = False
 
     def _submit_typed(self, text: str) -> None:
-        decision = self._gate.take(text)
+        if bare(text).split()[0].strip("#"):  # unlike `# comment`, `#include` and `#geral` are text
+            decision = self._gate.take(text)
+        else:
+            decision = Decision(
+                notice=_("This line is a comment, so it was not sent. To send it, put it in backticks.")
+            )
         with self._output_lock:
             write_lines(self._stderr, [*decision.notice.splitlines(), *self._gate.question.splitlines()])
         batch = Batch(self._session)
         for line in decision.lines:
             self.submit(line, batch)
 
-    def _warn_of_screen(self) -> None:
-        if self._is_spoken:
+    def _warn_of_screen(self, has_private_text: bool) -> None:
+        if self._is_spoken and has_private_text:
             with self._output_lock:
                 write_lines(
                     self._stderr, [_("Earlier messages stay on this screen. On a shared machine, close the window.")]
@@ -183,7 +191,8 @@ class LineMode:
     def _finish_oldest(self) -> None:
         oldest = self._running.popleft()
         stop_request.wait_for(oldest)
-        oldest.result()
+        if not oldest.cancelled() and not isinstance(oldest.exception(), CancelledError):  # by /logout
+            oldest.result()
 
     def _execute(self, line: str, batch: Batch) -> None:
         """Execute a line. Called in a separate thread (see the module `execution_lanes`)."""
@@ -254,7 +263,8 @@ class LineMode:
 
     def _show_news(self) -> None:
         """The regular job while a person types. It also submits a postponed login, once the cluster can store it."""
-        if login := self._session.take_postponed_login():
+        # A /logout in "here" may be about to cancel the login.
+        if not self._queues.is_busy("here") and (login := self._session.take_postponed_login()):
             self.submit(login)
         self._show_received(BURST_MESSAGES_MAX)
         self._show_notices()
@@ -267,7 +277,7 @@ class LineMode:
 def _with_pasted_lines(first_line: str, terminal: TextIO) -> list[str]:
     """Join a command such as /message with the lines that were pasted along with it."""
     lines = [first_line]
-    while may_continue(first_line) and has_waiting_input(terminal) and (line := terminal.readline()):
+    while takes_pasted_lines(first_line) and has_waiting_input(terminal) and (line := terminal.readline()):
         if len(lines) <= PASTED_LINES_MAX:
             lines.append(line)
     text = "".join(lines)

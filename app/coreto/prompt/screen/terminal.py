@@ -29,6 +29,7 @@ from prompt_toolkit import PromptSession
 from prompt_toolkit.application import Application, create_app_session
 from prompt_toolkit.clipboard import InMemoryClipboard
 from prompt_toolkit.data_structures import Point
+from prompt_toolkit.document import Document
 from prompt_toolkit.filters import Condition
 from prompt_toolkit.formatted_text import ANSI, FormattedText, StyleAndTextTuples, to_formatted_text
 from prompt_toolkit.history import InMemoryHistory
@@ -46,7 +47,6 @@ from coreto.output.results import Leave, Result, Sent, for_person
 from coreto.output.styles import STYLES
 from coreto.prompt.chat.read_position_sync import SYNC_SECONDS
 from coreto.prompt.interpreter.completion import is_offered
-from coreto.prompt.interpreter.destination_doubt import may_name_destination
 from coreto.prompt.interpreter.execute import unsent_warnings
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.input_gate import Batch, InputGate
@@ -55,6 +55,7 @@ from coreto.prompt.names.dialogue import without_codes
 from coreto.prompt.screen.captured_output import CapturedOutput
 from coreto.prompt.screen.input_history import EarlierCommands, PersonalHistory, typed_history
 from coreto.prompt.screen.key_bindings import ESCAPE_SECONDS, NameCompleter, key_bindings
+from coreto.prompt.screen.line_feeds import LineFeeds
 from coreto.prompt.screen.status_line import status_line
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
@@ -118,6 +119,7 @@ class TerminalPrompt:
         self._queues = Lanes()
         """Runs the lines in four queues: "chat", "cluster" (commands about the cluster), "here" (commands that need no
         server, faults among them) and "leave" (/quit)."""
+        self._queues.on_abandon = session.on_abandon
         # `control` injects faults. When the supervisor has accepted one, a line such as /heal may overtake it.
         if session.control is not None:
             session.control.on_handed_over = self._queues.hand_over
@@ -160,7 +162,7 @@ class TerminalPrompt:
         self._needs_paint = asyncio.Event()
         self._session.chat.call_on_arrival(self._wake)
         self._prompt = self._make_prompt()
-        self._session.on_logout = lambda: self._loop.call_soon_threadsafe(self._clear_private_text)
+        self._session.on_logout = lambda erases: self._loop.call_soon_threadsafe(self._clear_private_text, erases)
         self._write_sentences("", *first_lines)
         with ExitStack() as stack:
             threads = {
@@ -234,10 +236,12 @@ class TerminalPrompt:
         task.add_done_callback(self._line_tasks.discard)
         self._wake()
 
-    def _doubt_next_line(self, line: str) -> None:
-        """If Ctrl-J has cut a direct message short, its second half must not be published."""
-        if may_name_destination(line):
-            self._session.is_destination_in_doubt = True
+    def _cancel_question(self) -> None:
+        """Handle Esc: drop the question about a paste, and put the pasted text back into the editor."""
+        if self._gate.question:
+            decision = self._gate.cancel()
+            self._write_sentences("warning", decision.notice)
+            self._prompt.default_buffer.document = Document(decision.draft)
 
     def _cancel_commands(self) -> None:
         """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
@@ -255,7 +259,7 @@ class TerminalPrompt:
         if cancelled_count:
             self._write_sentences("warning", _("Commands not run: {count}.", count=cancelled_count))
 
-    def _clear_private_text(self) -> None:
+    def _clear_private_text(self, erases_screen: bool) -> None:
         """After a logout, clear every place from which the next person could get the user's text back."""
         prompt = self._prompt
         self._gate.cancel()
@@ -265,6 +269,8 @@ class TerminalPrompt:
         prompt.search_buffer.history = InMemoryHistory()
         prompt.search_buffer.reset()
         prompt.app.current_search_state.text = ""
+        if not erases_screen:
+            return
         self._days = DateSeparator()
         prompt.app.renderer.clear()
         if type(self._output).__name__ != "Win32Output":  # a legacy console, whose whole buffer `clear` has erased
@@ -374,7 +380,8 @@ class TerminalPrompt:
             check_count += 1
             if self._paint():  # the notices of this check, and those of other threads
                 self._wake()
-            if login := self._session.take_postponed_login():
+            # A /logout in "here" may be about to cancel the login.
+            if not self._queues.is_busy("here") and (login := self._session.take_postponed_login()):
                 self._submit(login, is_shown=False)
             # Redraw only after a change: drawing costs more than anything else that an idle prompt does.
             if self._drawn_prompt != self._current_prompt():
@@ -413,6 +420,7 @@ class TerminalPrompt:
             app.invalidate()
 
     def _make_prompt(self) -> PromptSession[str]:
+        line_feeds = LineFeeds()
         prompt: PromptSession[str] = PromptSession(
             self._prompt_text,
             completer=NameCompleter(self._session),
@@ -420,11 +428,12 @@ class TerminalPrompt:
             complete_while_typing=Condition(lambda: is_offered(prompt.default_buffer.document.text_before_cursor)),
             history=self._history,
             is_password=Condition(lambda: self._session.name_dialogue.hides(prompt.default_buffer.text)),
-            key_bindings=key_bindings(self._cancel_commands, self._doubt_next_line),
+            key_bindings=key_bindings(self._cancel_commands, self._cancel_question, line_feeds),
             color_depth=self._color_depth,
             style=self._style,
             erase_when_done=True,
         )
+        line_feeds.watch(prompt.app)
         prompt.app.ttimeoutlen = ESCAPE_SECONDS
         is_told_of_resizes = hasattr(signal, "SIGWINCH") and threading.current_thread() is threading.main_thread()
         if is_told_of_resizes:  # then prompt-toolkit need not wake up to ask for the size
