@@ -110,7 +110,9 @@ def _talk_directly(ana, prof):
     ana.sees("pode")
     for tab in ("log", "chat"):
         prof.page.click(f"[data-tab={tab}]")
-    prof.is_in("# geral")
+    prof.is_in("No chat is open")
+    assert "amanhã" not in prof.page.content()
+    prof.open("geral")
     ana.open("geral")
 
 

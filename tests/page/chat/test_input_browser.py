@@ -1,5 +1,7 @@
 """Pasting, code and logging out, in a real browser."""
 
+import json
+
 import pytest
 from playwright.sync_api import expect
 
@@ -82,7 +84,7 @@ def test_slips_do_not_publish_private_text(browser, room):
         client.login("eva")
         leo = window(phones).enter_unprotected("leo")
         editor, dialog, notice = map(leo.page.locator, (EDITOR, "dialog", ".chat-notice"))
-        for number, slip in enumerate(["/jion @eva", "/msg vea oi", "/join @vea", "join @eva"]):
+        for number, slip in enumerate(["/jion @eva", "/msg eva", "/join @vea", "join @eva"]):
             leo.type(slip)
             if slip.startswith("/"):
                 expect(notice).to_be_visible()
@@ -90,15 +92,20 @@ def test_slips_do_not_publish_private_text(browser, room):
                 leo.tap("Close")
             for text in ("secret", "/me secret"):
                 leo.type(text)
-                expect(dialog).to_contain_text("You are still in # geral")
+                expect(dialog).to_contain_text("until you choose a conversation")
                 leo.page.keyboard.press("Enter")  # typing on must not confirm
                 expect(dialog).to_have_count(0)
                 expect(editor).to_have_value(text)
             leo.type(f"public {number}")
-            leo.tap("Send it to # geral as one message")
+            leo.tap("Send it to # geral")
             leo.say(f"more {number}")
 
-        editor.fill("/msg eva a")
+        for slip in ("/msg vea oi", "/kil s3"):
+            leo.type(slip)
+            expect(notice).to_be_visible()
+            leo.say(f"after {slip}")
+
+        editor.fill("/msg Eva a")
         for key in ("Alt+Enter", "b", "Control+Enter", "c", "Enter"):
             editor.press(key)
         expect(notice).to_contain_text("eva")
@@ -148,4 +155,44 @@ def test_text_does_not_overtake_a_join_on_a_slow_network(browser, room):
         held[0].continue_()
         rui.is_in("@ eva")
         rui.say("hello")
-        assert "only for eva" not in [row.message for row in client.history(channel="geral")]
+        assert rui.texts() == ["only for eva", "hello"]
+
+
+def test_phone_types_new_lines_and_confirming_a_word_sends_nothing(browser, room):
+    with windows(browser) as window:
+        tim = window(room[1]).enter("tim")
+        editor = tim.page.locator(EDITOR)
+        editor.fill("日本")
+        editor.evaluate("one => one.dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter', keyCode: 229 }))")
+        tim.tap("New line")
+        editor.press_sequentially("```\ncode\n```")
+        expect(editor).to_have_value("日本\n```\ncode\n```")
+        expect(tim.page.locator(".chat-fresh")).to_be_visible()
+        tim.page.set_viewport_size({"width": 390, "height": 400})  # the keyboard has opened
+        expect(tim.page.locator(".chat-fresh")).to_be_hidden()
+        editor.press("Enter")
+        expect(tim.page.locator("[data-index] code")).to_have_text("code")
+
+
+def with_storage(storage):
+    return f"if (location.host) Object.assign(localStorage, {json.dumps(storage)})"
+
+
+def test_two_classes_at_one_address_keep_their_own_codes(browser):
+    """Each window gets the storage of the one before it, as if both clusters had the same address."""
+    with taught_cluster(servers=1) as (_, morning), taught_cluster(servers=1) as (_, evening):
+        storage = {}
+        with windows(browser) as window:
+            for address, is_known in [(morning, False), (evening, False), (morning, True), (evening, True)]:
+                ana = window(address, before=with_storage(storage))
+                if not is_known:
+                    ana.enter("ana")
+                ana.say(f"known: {is_known}")
+                storage = ana.page.evaluate("({ ...localStorage })")
+
+
+def test_code_that_an_earlier_release_saved_still_logs_in(browser, room):
+    cluster, phones = room
+    with windows(browser) as window, Client(cluster.broker) as client:
+        storage = {"user": "vera", "code vera": client.protect("vera")}
+        window(phones, before=with_storage(storage)).say("voltei")

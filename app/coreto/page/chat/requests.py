@@ -15,6 +15,7 @@ from coreto.page.chat.shared_state import HOME_CHANNEL, USERS_MAX
 from coreto.page.chat.tab_connections import TabSession, message_data
 from coreto.page.web.routes import Language
 from coreto.prompt.chat.ignoring import scan_latest
+from coreto.prompt.chat.typed_names import existing_conversation
 from coreto.prompt.interpreter.spaced_names import is_certain, parse_reading, unquoted_name_in
 from coreto.texts import _
 from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
@@ -225,6 +226,18 @@ def list_names(tab: TabSession, _request: NamesRequest) -> JsonObject:
     client = tab.chat.background
     page = client.ask("users", limit=USERS_MAX)
     return {"users": page["users"], "more": page.get("more", False), "renamed": client.renamed_channels()}
+
+
+class FindRequest(ChatRequest):
+    """Find the conversation that a typed name means (see `typed_names`). A name that fits none is returned as it is."""
+
+    place: Name
+
+
+def find_conversation(tab: TabSession, request: FindRequest) -> JsonObject:
+    client = tab.chat.background
+    new_name = "" if request.place.startswith("@") else client.renamed_channels().get(request.place)
+    return {"place": new_name or existing_conversation(client, request.place)}
 
 
 class SearchRequest(ChatRequest):

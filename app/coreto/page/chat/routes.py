@@ -28,6 +28,7 @@ from coreto.page.web.access_keys import AccessLevel
 from coreto.page.web.routes import Answer, Route, RouteCall, ServerPart, json_line, lines_on_change
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.destination_doubt import may_name_destination
+from coreto.prompt.interpreter.parse import tries_to_open
 from coreto.texts import speaking
 from coreto.wire.name_codes import new_code
 
@@ -72,6 +73,7 @@ class ChatRoutes(ServerPart):
         yield self._route("places", "read", requests.ConversationsRequest, requests.list_conversations)
         yield self._route("history", "read", requests.HistoryRequest, requests.read_history)
         yield self._route("names", "read", requests.NamesRequest, requests.list_names)
+        yield self._route("find", "read", requests.FindRequest, requests.find_conversation)
         yield self._route("search", "read", requests.SearchRequest, requests.search)
         yield self._route("readings", "read", requests.ReadingsRequest, requests.list_readings)
         yield self._route("send", "write", requests.SendRequest, self._send)
@@ -206,7 +208,10 @@ async def _list_commands(call: RouteCall) -> Answer:
 async def _parse_command(call: RouteCall) -> Answer:
     request = call.body(CommandRequest)
     answer = _answer_or_error(request, lambda: commands.parse_command(request.line, call.access_level))
-    return {**answer, "may_name_destination": may_name_destination(request.line)} if "error" in answer else answer
+    if "error" not in answer:
+        return answer
+    line = request.line
+    return {**answer, "may_name_destination": may_name_destination(line), "tries_to_open": tries_to_open(line)}
 
 
 async def _split_input(call: RouteCall) -> Answer:

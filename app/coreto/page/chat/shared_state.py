@@ -48,6 +48,7 @@ class SharedState:
         self.state: dict[str, Any] = {
             "health": "unknown",
             "condition": "unknown",
+            "cluster": "",
             "rules": {},
             "topics": {},
             "voters": [],
@@ -134,7 +135,9 @@ class SharedState:
             names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}
             topics = {key: channel_page.get(key, {}) for key in ("topics", "authors")}
             channels = {"channels": channel_page["channels"], "more_channels": channel_page.get("more", False)}
-            self.state = state | names | topics | channels | {"here": self._online_users()}
+            # A browser needs the id and the protected names together, to choose among its saved codes.
+            cluster_id = {"cluster": status.get("cluster", "")}
+            self.state = state | cluster_id | names | topics | channels | {"here": self._online_users()}
             if has_viewers:
                 self._read_texts(channel_page["channels"])
             self._last_log_position = log_position

@@ -7,7 +7,7 @@ import { html, render, useMemo } from "./base/view.js";
 import { Ballot } from "./cards/ballot.js";
 import { ring } from "./chat/actions.js";
 import { followBack } from "./chat/back.js";
-import { Chat } from "./chat/chat.js";
+import { Announcer, Chat } from "./chat/chat.js";
 import { Talk } from "./chat/talk.js";
 import { LANGUAGES, language, setLanguage } from "./texts/catalogue.js";
 import { chatTexts } from "./texts/chat.js";
@@ -68,6 +68,7 @@ function Phone() {
     ${contact !== "yes" && html`<p class="notice bad" role="alert">${words.errors[contact === "no" ? "no_contact" : "no_key"]}</p>`}
     ${poll && html`<${Ballot} key=${poll.round} poll=${poll} post=${talk.post} />`}
     ${(talk.user || contact !== "refused") && html`<${Chat} talk=${talk} status=${status} tools=${tools} />`}
+    <${Announcer} talk=${talk} />
   </main>`;
 }
 

@@ -42,6 +42,7 @@ export function showPlain(tab) {
   showSockets(null);
   talk.change({ options: { ...talk.options, byClock: false }, sheet: null, pinned: null });
   showTab(tab === "network" ? "stage" : tab);
+  page.isTabFromCard = true;
 }
 
 /** @param {Card} card */
@@ -128,7 +129,7 @@ function holdCommit() {
 function showChat({ lens, choices }) {
   const byClock = lens === "chat-by-clock";
   const message = byClock || page.pinned?.isOwn ? page.pinned?.stored.at(-1) : undefined;
-  if (talk.user && talk.place !== HOME) talk.open(HOME);
+  if (talk.user && talk.place !== HOME) talk.present(HOME);
   talk.stretch.follows = true;
   talk.change({
     options: { ...talk.options, byClock },

@@ -11,23 +11,31 @@ import { EVERYTHING, HOME } from "./talk.js";
 const IGNORED_MAX = 100; // as many as a request may name
 const SAVED_MAX = 200_000; // messages in a saved file
 
-/** Open a conversation; a channel that does not exist is created. @param {Talk} talk @param {string} typed */
-export async function join(talk, typed) {
-  const place = typed.trim().replace(/^#/, "");
-  if (isDirect(place) || talk.lobby.channels.includes(place)) return talk.open(place);
-  const { error, rule, channel = place } = await talk.attempt("channel", { channel: place, change: "create" });
-  if (rule === "name_is_user") return talk.open(`@${place}`);
-  return (!error || rule === "channel_exists") && talk.open(channel);
+/** The existing conversation that a typed name means, or else the name itself. @param {Talk} talk @param {string} place @returns {Promise<import("./types.js").Failure & { place: string }>} */
+export const find = async (talk, place) => (talk.conversations.all.has(place) ? { place } : talk.attempt("find", { place }));
+
+/** Open a conversation, whatever the case of its name, unless `isExact`. A channel that does not exist is created. @param {Talk} talk @param {string} typed */
+export function join(talk, typed, isExact = false) {
+  const name = typed.trim().replace(/^#/, "");
+  if (talk.conversations.all.has(name)) return talk.open(name);
+  return talk.open(name, async () => {
+    const { place = "" } = isExact ? { place: name } : await find(talk, name);
+    if (!place || place !== name || isDirect(place) || talk.lobby.channels.includes(place)) return place;
+    const { error, rule, channel = place } = await talk.attempt("channel", { channel: place, change: "create" });
+    if (rule === "name_is_user") return `@${place}`;
+    return !error || rule === "channel_exists" ? channel : "";
+  });
 }
 
 /** @param {Talk} talk @param {string} place */
 export async function leave(talk, place) {
   talk.conversations.unstored.delete(place);
   const { error, rule } = await talk.attempt("mark", { place, joined: false, read: EVERYTHING });
-  if (error && rule !== "channel_unknown") return;
+  if (error && rule !== "channel_unknown") return false;
   talk.conversations.all.delete(place);
   if (place === talk.place) await talk.open([...talk.conversations.all.keys()].find((other) => !isDirect(other)) ?? HOME);
-  await talk.sync();
+  talk.sync();
+  return true;
 }
 
 /** Mark one conversation as read, or all. @param {Talk} talk */
@@ -41,7 +49,9 @@ export async function changeChannel(talk, channel, change, text = "") {
   if (isDirect(channel)) return talk.change({ notice: chatTexts().notChannel });
   if ((await talk.attempt("channel", { channel, change, text })).error) return;
   talk.change({ sheet: null });
-  if (change === "remove") await leave(talk, channel);
+  if (change !== "remove") return;
+  if (channel === talk.place) talk.close(chatTexts().removed(channel));
+  await talk.sync();
 }
 
 /** Ask before a channel is removed. @param {Talk} talk @param {string} channel */

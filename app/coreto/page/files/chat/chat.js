@@ -21,6 +21,21 @@ import { isDirect } from "./stretch.js";
 const Notice = ({ talk }) => talk.notice && !talk.sheet && html`<p class="notice chat-notice row" role="alert"><span>${talk.notice}</span>
   <button class="chat-plain end" aria-label=${chatTexts().close} onClick=${() => talk.change({ notice: "" })}>✕</button></p>`;
 
+/** Tells a screen reader who has written to the user in another conversation. @param {{ talk: Talk }} props */
+export function Announcer({ talk: { announced } }) {
+  const text = announced && (isDirect(announced.place) ? chatTexts().directFrom(announced.user) : chatTexts().mentionedBy(announced.user, announced.place));
+  return html`<div class="unseen" aria-live="polite">${announced && html`<p key=${announced.index}>${text}</p>`}</div>`;
+}
+
+/** Stands in for the messages while no conversation is open. @param {{ talk: Talk }} props */
+function NoConversation({ talk }) {
+  const words = chatTexts();
+  const { concealed } = talk;
+  return html`<div class="chat-scroll"><div class="chat-empty chat-none"><p class="soft">${concealed ? words.concealed : words.chooseOne}</p>
+    ${concealed && html`<button class="primary" onClick=${() => talk.choose(concealed)}><bdi>${words.backTo(titleOf(concealed))}</bdi></button>`}
+    <button class="chat-show-list" onClick=${() => talk.change({ showsList: true })}>${words.conversations}</button></div></div>`;
+}
+
 /** @param {{ talk: Talk, tools: unknown }} props */
 function Entrance({ talk, tools }) {
   const words = chatTexts();
@@ -49,8 +64,9 @@ function entry(talk, place) {
   const labels = countLabels({ unread, mentions, partial });
   const hasFailed = talk.unsent.some((one) => one.place === place && one.state === "failed");
   const colour = isDirect(place) ? `tinted ${personClass(place.slice(1))}` : "";
-  return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.open(place, true)}>
-    <bdi class="chat-cut ${colour}">${titleOf(place)}</bdi><span class="end row">
+  return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.choose(place)}>
+    <bdi class="chat-cut ${colour}">${place ? titleOf(place) : words.draft}</bdi><span class="end row">
+    ${place && place !== talk.destination && talk.drafts.get(place) && html`<span class="soft" role="img" aria-label=${words.draft} title=${words.draft}>✎</span>`}
     ${hasFailed && html`<span class="bad"><${Icon} name="bad" /><span class="unseen">${words.notSent}</span></span>`}
     ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${labels.mentions}</span>`}
     ${(unread > 0 || partial) && html`<span class="num chat-unread">${labels.unread}</span><span class="unseen">${words.unreadWord}</span>`}</span></button></li>`;
@@ -59,12 +75,13 @@ function entry(talk, place) {
 /** @param {{ talk: Talk, tools: unknown }} props */
 function Places({ talk, tools }) {
   const words = chatTexts();
-  const all = [...new Set([...talk.conversations.all.keys(), ...talk.unsent.map((one) => one.place), talk.place])].filter(Boolean).sort((one, other) => one.localeCompare(other));
+  const all = [...new Set([...talk.conversations.all.keys(), ...talk.unsent.map((one) => one.place), ...talk.drafts.conversations, talk.opening ? "" : talk.place])].filter(Boolean).sort((one, other) => one.localeCompare(other));
   /** @param {string} title @param {string} label @param {"channels" | "people"} kind @param {string[]} places */
   const group = (title, label, kind, places) => html`<div class="row chat-group"><h2 class="soft">${title}</h2>
     <button class="chat-plain end" aria-label=${label} title=${label} onClick=${() => talk.change({ sheet: { kind }, notice: "" })}>+</button></div>
     <ul>${places.map((place) => entry(talk, place))}</ul>`;
   return html`<nav class="chat-places" aria-label=${words.conversations}>
+    ${talk.drafts.get("") && talk.destination && html`<ul>${entry(talk, "")}</ul>`}
     ${group(words.titles.channels, words.joinOrCreate, "channels", all.filter((place) => !isDirect(place)))}
     ${group(words.direct, words.startDirect, "people", all.filter(isDirect))}
     ${talk.right !== "chat" && html`<p class="soft chat-aside">${words.projected}</p>`}
@@ -76,7 +93,8 @@ function Places({ talk, tools }) {
 /** @param {{ talk: Talk, status: unknown }} props */
 function Heading({ talk, status }) {
   const words = chatTexts();
-  const { place, lobby } = talk;
+  const place = talk.opening ? "" : talk.place;
+  const { lobby } = talk;
   const elsewhere = talk.conversations.unreadLabel(place);
   const about = isDirect(place) ? privacyOf(talk) : topicOf(talk, place);
   /** @param {"people" | "menu"} kind */
@@ -84,7 +102,7 @@ function Heading({ talk, status }) {
   return html`<div class="chat-heading">
     <div class="row">
       <button class="chat-plain chat-back" aria-label=${words.back(elsewhere)} title=${words.back(elsewhere)} onClick=${() => talk.change({ showsList: true })}><${Icon} name="back" />${elsewhere && html`<span class="num">${elsewhere}</span>`}</button>
-      <h1 class="chat-cut"><bdi>${place ? titleOf(place) : words.loading}</bdi></h1>
+      <h1 class="chat-cut"><bdi>${place ? titleOf(place) : talk.opening || talk.isStarting ? words.loading : words.noneOpen}</bdi></h1>
       <span class="end row"><${Order} talk=${talk} /><button class="chat-plain chat-here" onClick=${show("people")}>${words.here(lobby.here.length)}</button>${status}
         <button class="chat-plain chat-menu" aria-label=${words.menu} disabled=${!place} onClick=${show("menu")}>☰</button></span>
     </div>
@@ -103,7 +121,7 @@ export function Chat({ talk, status, tools }) {
   // The frame draws ten times a second; the chat only when it has changed.
   const draw = () => html`<div class="chat ${talk.showsList ? "shows-list" : ""}">
     ${talk.user ? html`<${Places} talk=${talk} tools=${tools} />
-      <div class="chat-open"><${Heading} talk=${talk} status=${status} /><${Messages} talk=${talk} /><${Notice} talk=${talk} /><${Composer} key=${talk.user} talk=${talk} /></div>
+      <div class="chat-open"><${Heading} talk=${talk} status=${status} /><${talk.place || talk.isStarting ? Messages : NoConversation} talk=${talk} /><${Notice} talk=${talk} /><${Composer} key=${talk.user} talk=${talk} /></div>
       <${Sheet} talk=${talk} />` : html`<${Entrance} talk=${talk} tools=${tools} />`}
   </div>`;
   return useMemo(draw, [talk.version, language(), status, tools]);

@@ -1,27 +1,79 @@
 // The codes of the protected names that were used in this browser. All its tabs share them.
+//
+// Two classes may use the same address, so `codes NAME` maps cluster ids to codes. `code NAME` has the latest one. If
+// that isn't in the map, an earlier release saved it, and its cluster is unknown.
+
+import { recall, remember } from "../base/preferences.js";
 
 /** For a browser that forbids storage. @type {Map<string, string>} */
 const unstored = new Map();
+/** Until Coreto has said which cluster this is, it is probably the same as last time. */
+let cluster = recall("cluster");
+/** @type {string[]} */
+let protectedNames = [];
+
+/** @param {import("./types.js").Lobby} lobby */
+export function useCluster(lobby) {
+  if (!lobby.cluster) return;
+  if (lobby.cluster !== cluster) remember("cluster", lobby.cluster);
+  cluster = lobby.cluster;
+  protectedNames = lobby.protected;
+}
 
 /** The key of a code that was sent to protect a name, as long as the answer is unknown. @param {string} user */
 export const unconfirmed = (user) => `${user}\nunconfirmed`;
 
 /** @param {string} user @returns {string} the code, or "" */
 export function codeOf(user) {
+  const codes = codesByCluster(user);
+  // A restored backup has the same names and codes, but is a new cluster.
+  return codes[cluster] ?? codes[""] ?? (protectedNames.includes(user) ? read(`code ${user}`) : "");
+}
+
+/** @param {string} user @param {string} code "" to forget it */
+export function keepCode(user, code) {
+  const forgotten = code ? "" : codeOf(user);
+  const others = Object.entries(codesByCluster(user)).filter(
+    ([id, other]) => id !== cluster && other !== forgotten && (id || other !== code),
+  );
+  save(user, code ? [...others, [cluster, code]] : others);
+}
+
+/** Stop using a code that this cluster doesn't know. It stays saved if it may be another cluster's. @param {string} user */
+export function disownCode(user) {
+  const others = Object.entries(codesByCluster(user)).filter(([id]) => id !== cluster);
+  save(user, others.length ? [[cluster, ""], ...others] : []);
+}
+
+/** @param {string} user @param {string[][]} codes pairs of a cluster and its code, the latest last */
+function save(user, codes) {
+  write(`codes ${user}`, codes.length ? JSON.stringify(Object.fromEntries(codes)) : "");
+  write(`code ${user}`, codes.at(-1)?.[1] ?? "");
+}
+
+/** The key "" stands for an unknown cluster. @param {string} user @returns {Record<string, string>} */
+function codesByCluster(user) {
+  const codes = JSON.parse(read(`codes ${user}`) || "{}");
+  const latest = read(`code ${user}`);
+  return latest && !Object.values(codes).includes(latest) ? { ...codes, "": latest } : codes;
+}
+
+/** @param {string} key */
+function read(key) {
   try {
-    return unstored.get(user) ?? localStorage.getItem(`code ${user}`) ?? "";
+    return unstored.get(key) ?? localStorage.getItem(key) ?? "";
   } catch {
     return "";
   }
 }
 
-/** @param {string} user @param {string} code "" to forget it */
-export function keepCode(user, code) {
+/** @param {string} key @param {string} value "" to remove it */
+function write(key, value) {
   try {
-    if (code) localStorage.setItem(`code ${user}`, code);
-    else localStorage.removeItem(`code ${user}`);
-    unstored.delete(user);
+    if (value) localStorage.setItem(key, value);
+    else localStorage.removeItem(key);
+    unstored.delete(key);
   } catch {
-    unstored.set(user, code);
+    unstored.set(key, value);
   }
 }

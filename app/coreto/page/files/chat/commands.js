@@ -3,7 +3,7 @@
 import { countLabels } from "../base/counts.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
-import { changeChannel, confirmRemoval, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
+import { changeChannel, confirmRemoval, find, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
 import { switchUser } from "./logout.js";
 import { folded } from "./rows.js";
 import { isDirect } from "./stretch.js";
@@ -12,6 +12,8 @@ import { isDirect } from "./stretch.js";
 /** @typedef {import("./types.js").Command} Command */
 
 const SUGGESTIONS_MAX = 6;
+const CHOOSING = ["join", "channel", "history", "leave", "login"]; // commands that may change the open conversation
+const NEEDS_CONVERSATION = ["", "me", "history", "leave", "topic", "rename"]; // unless they name one
 const BEGINS_WITH_PERSON = /^\/\S+\s+@\S+\s+\S/; // such as `/history @Bia Souza`
 
 /** As at the prompt, `//`, a C comment and `/home/ana` are messages. @param {string} line */
@@ -57,9 +59,9 @@ const IN_BROWSER = {
   users: (talk) => show(talk, { kind: "people" }),
   who: (talk) => show(talk, { kind: "people" }),
   channels: (talk) => show(talk, { kind: "channels" }),
-  channel: (talk, { channel }) => join(talk, channel),
+  channel: (talk, { channel }) => join(talk, channel, true),
   join: (talk, { place }) => (place ? join(talk, place) : show(talk, { kind: "channels" })),
-  history: (talk, { place }, open) => talk.open(place ?? open),
+  history: (talk, { place }) => place && talk.open(place, async () => (await find(talk, place)).place ?? ""),
   leave: (talk, { place }, open) => leave(talk, place ?? open),
   read: (talk, { place }) => markRead(talk, place),
   topic: (talk, { text }, place) => (text ? changeChannel(talk, place, "topic", text) : show(talk, { kind: "menu" })),
@@ -82,37 +84,59 @@ async function writeElsewhere(talk, place, text) {
   const { user } = talk;
   const answer = await talk.write(place, text);
   if (talk.user !== user || place === talk.place) return;
-  if (answer.error && isDirect(place)) talk.isPlaceInDoubt = true;
   talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
 }
 
 /**
- * Carry out a line that was typed under the heading `place`; return false if it was not understood.
- * With `waits`, wait for the command to finish, and also return false if it failed.
+ * Carry out a line that was typed for the conversation `place`; return false if it was not understood. A command that
+ * changes the conversation is awaited. With `waits`, so is any other, and the result is also false if it failed.
  * @param {Talk} talk @param {string} place @param {string} line
  */
 export async function runLine(talk, place, line, waits = false) {
   const { user } = talk;
-  talk.lastParse = talk.attempt("read", { line });
-  const { error, command, arguments: given, is_chat: isChat, may_name_destination: mayNameDestination = true } = await talk.lastParse;
-  // A /join is in doubt until its conversation opens.
-  if (error ? mayNameDestination : command === "join" && given.place) talk.isPlaceInDoubt = true;
-  if (command === "message" || BEGINS_WITH_PERSON.test(line)) {
-    const answer = await talk.ask("readings", { line });
-    if (answer.error) {
-      talk.change({ notice: sentenceOf(answer), isPlaceInDoubt: true });
-      return false;
-    }
-    if (answer.readings.length && talk.user === user) return runReading(talk, place, answer);
+  const { touches } = talk.inputs;
+  const isOverridden = () => talk.inputs.touches !== touches;
+  const parsed = await talk.attempt("read", { line });
+  const { command, is_chat: isChat } = parsed;
+  const mayHaveSpacedName = command === "message" || BEGINS_WITH_PERSON.test(line);
+  const spaced = mayHaveSpacedName && !parsed.code ? await talk.ask("readings", { line }) : {};
+  if (talk.user !== user) return false;
+  if (spaced.readings?.length) return runReading(talk, place, spaced);
+  if (parsed.error || spaced.error) {
+    // Without an answer, nobody knows what the line was. A parser's error after `/msg Bia Souza` means that it has no text.
+    const wasChoice = parsed.error ? (parsed.tries_to_open ?? true) : CHOOSING.includes(command) || !spaced.code;
+    const notice = sentenceOf(parsed.error ? parsed : spaced);
+    if (wasChoice && !isOverridden()) talk.close(notice);
+    else talk.change({ notice });
+    return false;
   }
-  if (error || talk.user !== user) return false;
+  const given = await withExistingName(talk, command, parsed.arguments);
+  if (!given || talk.user !== user) return false;
+  if (!place && NEEDS_CONVERSATION.includes(command) && !given.place) {
+    talk.change({ notice: chatTexts().chooseOne });
+    return false;
+  }
+  if (CHOOSING.includes(command) && isOverridden()) return true;
   /** @type {any} */
   let outcome;
   if (Object.hasOwn(IN_BROWSER, command)) outcome = IN_BROWSER[command](talk, given, place);
   else if (!isAboutShown(talk, command, given)) outcome = runAtPrompt(talk, line, isChat ? place : "");
-  if (!waits) return true;
-  outcome = await outcome;
-  return outcome !== false && !outcome?.error;
+  if (CHOOSING.includes(command)) talk.drafts.move(place, talk.destination); // it was typed after this line
+  if (waits || CHOOSING.includes(command)) outcome = await outcome;
+  return !waits || (outcome !== false && !outcome?.error);
+}
+
+/**
+ * Spell a command's person or channel as the servers do. Return null if the name fits several.
+ * @param {Talk} talk @param {string} command @param {Record<string, string>} given
+ */
+async function withExistingName(talk, command, given) {
+  const key = { message: "user", ignore: "user", publish: "channel", leave: "place", read: "place" }[command];
+  if (!key || !given[key]) return given;
+  const sign = key === "user" ? "@" : "";
+  const { place, code } = await find(talk, sign + given[key]);
+  if (!place) return code ? given : null; // during an outage, the command itself reports the failure
+  return key === "channel" && isDirect(place) ? given : { ...given, [key]: place.slice(sign.length) };
 }
 
 /**
@@ -120,15 +144,16 @@ export async function runLine(talk, place, line, waits = false) {
  * @param {Talk} talk @param {string} place
  * @param {{ readings: { user: string, command: string, arguments: Record<string, string> }[], is_certain: boolean }} answer
  */
-function runReading(talk, place, { readings, is_certain: isCertain }) {
+async function runReading(talk, place, { readings, is_certain: isCertain }) {
   const choices = readings.map((reading) => ({
     label: reading.user,
-    act: () => {
+    act: async () => {
       talk.change({ sheet: null, notice: "" });
-      IN_BROWSER[reading.command](talk, reading.arguments, place);
+      const outcome = IN_BROWSER[reading.command](talk, reading.arguments, place);
+      if (CHOOSING.includes(reading.command)) await outcome;
     },
   }));
-  if (isCertain) choices[0].act();
+  if (isCertain) await choices[0].act();
   else show(talk, { kind: "whom", choices });
   return true;
 }

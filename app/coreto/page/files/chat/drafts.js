@@ -1,10 +1,16 @@
 // What was typed and not sent, by conversation. It outlasts a reload of the tab.
+//
+// The *loose* draft, under the key "", is the one in the editor while no conversation is open.
 
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 
 export class Drafts {
   /** @type {Map<string, string>} */
   #texts = new Map(JSON.parse(keptInTab("drafts") || "[]"));
+
+  get conversations() {
+    return [...this.#texts.keys()];
+  }
 
   /** @param {string} conversation */
   get(conversation) {
@@ -16,6 +22,18 @@ export class Drafts {
     if (text) this.#texts.set(conversation, text);
     else this.#texts.delete(conversation);
     this.#save();
+  }
+
+  /** Put a text in front of a draft. @param {string} conversation @param {string} text */
+  restore(conversation, text) {
+    this.set(conversation, [text, this.get(conversation)].filter(Boolean).join("\n"));
+  }
+
+  /** @param {string} from @param {string} to */
+  move(from, to) {
+    if (from === to) return;
+    this.set(to, [this.get(to), this.get(from)].filter(Boolean).join("\n"));
+    this.set(from, "");
   }
 
   clear() {

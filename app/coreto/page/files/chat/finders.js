@@ -12,7 +12,7 @@ import { isDirect } from "./stretch.js";
 
 const LISTED_MAX = 100;
 
-/** A field that narrows a list; Enter takes the name as it is. @param {string} label @param {(typed: string) => unknown} act */
+/** A field that narrows a list; Enter takes the typed name. @param {string} label @param {(typed: string) => unknown} act */
 function useFilter(label, act) {
   const [text, setText] = useState("");
   const typed = text.trim().replace(/^[#@]/, "");
@@ -39,11 +39,11 @@ function partialNote(matches, lacksNames = false) {
 export function Channels({ talk }) {
   const words = chatTexts();
   const { channels } = talk.lobby;
-  const { field, typed, narrow } = useFilter(words.findChannel, (name) => join(talk, name));
+  const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.inputs.touch(join(talk, name)));
   const matches = narrow(channels);
   return html`${field}${partialNote(matches, talk.lobby.more_channels)}
-    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => join(talk, typed)}>${words.create(typed)}</button>`}
-    ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.open(name)}><bdi>${titleOf(name)}</bdi>
+    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => talk.inputs.touch(join(talk, typed, true))}>${words.create(typed)}</button>`}
+    ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.choose(name)}><bdi>${titleOf(name)}</bdi>
       <bdi class="soft chat-cut">${topicOf(talk, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
 }
 
@@ -56,12 +56,12 @@ export function People({ talk }) {
     talk.ask("names").then((answer) => (answer.error ? talk.change({ notice: sentenceOf(answer) }) : setNames(answer)));
   }, []);
   const { here } = talk.lobby;
-  const { field, narrow } = useFilter(words.findPerson, (name) => talk.open(`@${name}`));
+  const { field, narrow } = useFilter(words.findPerson, (name) => talk.inputs.touch(join(talk, `@${name}`)));
   const all = narrow([...new Set([...here, ...talk.active, ...users])].filter((user) => user !== talk.user));
   /** @param {string} user */
   const presence = (user) => (here.includes(user) ? html`<span class="end ok">● ${words.isHere}</span>` : talk.active.includes(user) && html`<span class="end soft">${words.wasHere}</span>`);
   return html`${field}${partialNote(all, more)}${!all.length && html`<p class="soft">${words.nobody}</p>`}
-    ${all.slice(0, LISTED_MAX).map((user) => html`<div key=${user} class="row"><button class="chat-item" onClick=${() => talk.open(`@${user}`)}><${Name} user=${user} />${presence(user)}</button>
+    ${all.slice(0, LISTED_MAX).map((user) => html`<div key=${user} class="row"><button class="chat-item" onClick=${() => talk.choose(`@${user}`)}><${Name} user=${user} />${presence(user)}</button>
       ${talk.ignored.includes(user) && html`<button onClick=${() => toggleIgnored(talk, user)}>${words.unignore}</button>`}</div>`)}`;
 }
 

@@ -9,54 +9,73 @@ import { folded } from "./rows.js";
 // The same patterns as in the prompt's `parse` and `destination_doubt`.
 const ESCAPED_SLASH = /^\/\/(?![\s/]).*$/;
 const MISTYPED_COMMAND =
-  /^([^\s/`]*\/|[\\;.?|°])?(?:message|mensagem|msg|dm|pm|join|j|query|entrar|abrir)[\s/]+"?(@?)"?([^\s",:]+)/;
+  /^([^\s/`]*\/|[\\;.?|°])?(message|mensagem|msg|dm|pm|join|j|query|entrar|abrir)[\s/]+"?(@?)"?([^\s",:]+)(.*)/;
+const STRAY_KEYS_BEFORE_ALIAS = /^([^\s/`]+\/)(w|tell|whisper|direta|privado)[\s/]+"?(@?)"?([^\s",:]+)(.*)/;
+const JOIN = /^(j|query|entrar|abrir)/;
 
 /** Strip the white space around a text. One of several lines keeps its first line's indentation. @param {string} text */
 export const trimmed = (text) => (text.trim().includes("\n") ? text.trimEnd().replace(/^\s*\n/, "") : text.trim());
 
 /**
- * Send or run the draft `text` of the conversation `place`. Whatever is not sent goes back into the editor.
- * @param {Talk} talk @param {string} place @param {string} text
+ * Send or run a text that has left the editor. Whatever is not sent goes back there.
+ * @param {Talk} talk @param {string} text
  */
-export async function submitInput(talk, place, text) {
+export function submitInput(talk, text) {
   const { user } = talk;
+  const { touches } = talk.inputs;
+  return talk.inputs.add(text, async () => {
+    if (talk.inputs.touches === touches && talk.user === user) return runInput(talk, talk.destination, text);
+    // The conversation that the text was waiting for never opened.
+    if (talk.mayKeepDraftsOf(user)) talk.drafts.restore("", text);
+    return talk.change();
+  });
+}
+
+/** @param {Talk} talk @param {string} place @param {string} text @returns {Promise<unknown>} */
+async function runInput(talk, place, text) {
+  const { user } = talk;
+  const { touches } = talk.inputs;
   const words = chatTexts();
+  const editor = () => (talk.inputs.touches === touches ? talk.destination : place);
   /** @param {string} unsent */
   const restore = (unsent) => {
-    if (talk.user !== user) return; // never hand a draft to the next user
-    talk.drafts.set(place, [unsent, talk.drafts.get(place)].filter(Boolean).join("\n"));
+    if (talk.mayKeepDraftsOf(user)) talk.drafts.restore(editor(), unsent);
     talk.change();
   };
   /** The text stays in the editor until a choice is made. @param {import("./types.js").Choice[]} options */
-  const ask = (options, confirmsPlace = false) => {
-    const typedSince = talk.drafts.get(place) ?? "";
+  const ask = (options, notice = "") => {
     const choices = options.map(({ label, act }) => ({
       label,
       act: () => {
-        talk.drafts.set(place, typedSince);
-        talk.change({ sheet: null, ...(confirmsPlace && { isPlaceInDoubt: false }) });
-        act();
+        talk.drafts.set(editor(), (talk.drafts.get(editor()) ?? "").replace(text, "").replace(/^\n/, ""));
+        talk.change({ sheet: null, notice: "" });
+        talk.inputs.add(text, async () => act());
       },
     }));
     restore(text);
-    talk.change({ sheet: { kind: "destination", choices }, notice: "" });
+    talk.change({ sheet: { kind: "destination", choices }, notice });
   };
+  /** Open a conversation, and then `act` there. @param {string} other @param {() => unknown} act */
+  const inConversation = async (other, act) => ((await talk.open(other)) ? act() : restore(text));
   const runWhole = async () => (await runItem(talk, place, text)) || restore(text);
-  const sendHere = { label: words.sendWhole(titleOf(place)), act: () => talk.write(place, unescaped(text)) };
+  const sendHere = { label: words.sendWhole(titleOf(place)), act: () => void talk.write(place, unescaped(text)) };
 
-  await talk.lastParse; // on a slow network, this text could otherwise overtake a /join
-  if (talk.user !== user) return;
-
-  const mistyped = isCommand(text) ? null : MISTYPED_COMMAND.exec(folded(text.trim()));
-  if (mistyped && (mistyped[1] || mistyped[2] || (await mayBeUser(talk, mistyped[3])))) {
-    if (talk.user !== user) return;
-    ask([sendHere], true);
-    return talk.change({ notice: words.looksDirect, isPlaceInDoubt: true });
+  if (!place && (await writesHere(talk, text))) {
+    if (talk.user !== user) return restore(text);
+    const places = [...new Set([talk.concealed, ...talk.conversations.all.keys()])].filter(Boolean);
+    const sendThere = (/** @type {string} */ other) => inConversation(other, () => runInput(talk, other, text));
+    const choices = places.map((other) => ({ label: words.sendTo(titleOf(other)), act: () => sendThere(other) }));
+    return ask(choices, words.chooseOne);
   }
-  if (talk.isPlaceInDoubt && (await writesHere(talk, text))) {
-    if (talk.user !== user) return;
-    ask([{ ...sendHere, act: isCommand(text) ? runWhole : sendHere.act }], true);
-    return talk.change({ notice: words.stillIn(titleOf(place)) });
+  const line = isCommand(text) ? "" : folded(text.trim());
+  const [, prefix, command, atSign, name, rest] =
+    MISTYPED_COMMAND.exec(line) ?? STRAY_KEYS_BEFORE_ALIAS.exec(line) ?? [];
+  if (command && (prefix || atSign || (await mayBeUser(talk, name)))) {
+    if (talk.user !== user) return restore(text);
+    const wasChoice = (JOIN.test(command) || !rest.trim()) && talk.destination === place;
+    if (wasChoice) talk.close();
+    const act = wasChoice ? () => inConversation(place, sendHere.act) : sendHere.act;
+    return ask([{ ...sendHere, act }], words.looksDirect);
   }
   const lines = text.split("\n");
   if (lines.length === 1 || !lines.some(isCommand)) return runWhole();
@@ -70,11 +89,11 @@ export async function submitInput(talk, place, text) {
   } = await talk.attempt("split", { line: text });
   if (error || talk.user !== user) return restore(text);
   const runEach = async () => restore((await runList(talk, items)).join("\n"));
-  if (talk.place !== place && kind !== "single") return restore(text);
+  if (talk.destination !== place && kind !== "single") return restore(text);
   if (kind !== "ambiguous") return kind === "list" ? runEach() : runWhole();
   const asOneText = hasTextCommand ? { label: words.keepTogether(lines[0]), act: runWhole } : sendHere;
   const asList = { label: items.every(isCommand) ? words.runEach : words.runAndSend, act: runEach };
-  ask(opensConversation ? [asList] : [asOneText, asList]);
+  return ask(opensConversation || (!place && !hasTextCommand) ? [asList] : [asOneText, asList]);
 }
 
 /** Whether an input writes to the open conversation. @param {Talk} talk @param {string} text */
@@ -97,6 +116,7 @@ async function mayBeUser(talk, firstName) {
 /** @param {Talk} talk @param {string} place @param {string} item @returns {Promise<boolean>} false if it failed */
 async function runItem(talk, place, item, isInList = false) {
   if (isCommand(item)) return runLine(talk, place, item, isInList);
+  if (!place) return false;
   talk.write(place, unescaped(item));
   return true;
 }
@@ -106,8 +126,12 @@ async function runItem(talk, place, item, isInList = false) {
  * @param {Talk} talk @param {string[]} items
  */
 async function runList(talk, items) {
+  let { user } = talk;
+  let { touches } = talk.inputs;
   for (const [index, item] of items.entries()) {
-    if (!talk.user || talk.outbox.isFull || !(await runItem(talk, talk.place, trimmed(item), true))) {
+    if (talk.user !== user) [user, touches] = [talk.user, talk.inputs.touches]; // after a /login in this list
+    const mayGoOn = user && talk.inputs.touches === touches && !talk.outbox.isFull;
+    if (!mayGoOn || !(await runItem(talk, talk.destination, trimmed(item), true))) {
       return items.slice(index);
     }
     if (["whom", "confirm", "logout"].includes(talk.sheet?.kind ?? "")) return items.slice(index + 1);

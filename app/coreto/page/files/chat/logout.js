@@ -1,7 +1,7 @@
 // Logging out removes a user's private text from every tab of this browser.
 
 import { remember } from "../base/preferences.js";
-import { keepInTab } from "../base/tab-storage.js";
+import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { chatTexts } from "../texts/chat.js";
 import { codeOf, keepCode, unconfirmed } from "./codes.js";
 
@@ -14,10 +14,7 @@ export function logOut(talk, isConfirmed = false) {
   const { user } = talk;
   const finish = () => {
     forgetUser(talk);
-    keepCode(user, "");
-    keepCode(unconfirmed(user), "");
-    remember(SIGNAL_KEY, user); // the other tabs get a `storage` event
-    remember(SIGNAL_KEY, "");
+    forgetInBrowser(user);
   };
   const showCode = () => (codeOf(user) ? talk.change({ sheet: { kind: "logout" }, notice: "" }) : finish());
   if (isConfirmed) finish();
@@ -35,10 +32,26 @@ export function switchUser(talk, name) {
   const options = { protect: isStudent && talk.lobby.protected.includes(user) };
   if (!isStudent || name === user || !codeOf(user)) return talk.enter(name, options);
   const act = () => {
-    logOut(talk, true);
-    talk.enter(name, options);
+    talk.change({ sheet: null });
+    keepInTab("leaving", user);
+    return talk.inputs.touch(talk.enter(name, options));
   };
   return talk.change({ sheet: { kind: "confirm", question: chatTexts().reallySwitch(user), act }, notice: "" });
+}
+
+/** Delete the code of the user who has agreed to leave, now that the login of `user` has succeeded. @param {string} user */
+export function finishSwitch(user) {
+  const leaving = keptInTab("leaving");
+  keepInTab("leaving", "");
+  if (leaving && leaving !== user) forgetInBrowser(leaving);
+}
+
+/** @param {string} user */
+function forgetInBrowser(user) {
+  keepCode(user, "");
+  keepCode(unconfirmed(user), "");
+  remember(SIGNAL_KEY, user); // the other tabs get a `storage` event
+  remember(SIGNAL_KEY, "");
 }
 
 /** Log this tab out when its user logs out in another. @param {Talk} talk */
@@ -52,5 +65,5 @@ export function followLogouts(talk) {
 function forgetUser(talk) {
   talk.leave();
   talk.outbox.drop(() => true);
-  keepInTab("place", "");
+  talk.forgetTyped();
 }

@@ -41,8 +41,8 @@ export function Order({ talk }) {
 
 /** Put words in front of the draft. @param {Talk} talk @param {string} start */
 function begin(talk, start) {
-  talk.drafts.set(talk.place, start + (talk.drafts.get(talk.place) ?? ""));
-  talk.change({ sheet: null });
+  talk.drafts.set(talk.destination, start + (talk.drafts.get(talk.destination) ?? ""));
+  talk.change({ sheet: null, wantsFocus: true });
 }
 
 /** @param {{ talk: Talk }} props */
@@ -64,7 +64,7 @@ export function Menu({ talk }) {
     ${item(words.action, () => begin(talk, "/me "))}
     ${item(words.save, () => save(talk))}
     ${item(words.commands, () => showHelp(talk))}
-    ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => leave(talk, place))}
+    ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => talk.inputs.touch(leave(talk, place)))}
     <h3>${words.shown}</h3><${Order} talk=${talk} />${option("lamport")}${option("time")}${option("bell")}
     ${isChannel && html`<h3>${place === HOME || talk.right === "teach" ? words.thisChannel : words.forCreator}</h3>
       <${Ask} label=${words.topic} button=${words.set} first=${topicOf(talk, place)} act=${(/** @type {string} */ text) => changeChannel(talk, place, "topic", text)} />`}
@@ -87,7 +87,7 @@ export function MessageMenu({ talk, message }) {
   return html`<p class="chat-quote"><${Name} user=${user} /> <bdi>${message.text}</bdi></p>
     ${item(words.journey.show, () => talk.change({ sheet: { kind: "journey", message } }))}
     ${isOther && item(words.reply(user), () => begin(talk, `@${user} `))}
-    ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.open(`@${user}`))}
+    ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.choose(`@${user}`))}
     ${isOther && item(words.ignore(user), () => toggleIgnored(talk, user))}
     ${isTeacher && html`<h3>${words.teacher}</h3>${item(words.hide, () => moderate(talk, "hide", { amount: index }), "bad")}`}
     ${isTeacher && isMuted && item(words.unmute(user), () => moderate(talk, "unmute", { whom: user }))}

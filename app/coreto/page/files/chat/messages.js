@@ -46,7 +46,7 @@ const pinOf = ({ place, pinned }) => (place === HOME ? pinned : null);
 function textOf(talk, { user, text }, stop) {
   const linked = (/** @type {string} */ prose) => partsOf(prose, talk.lobby.channels).map(({ text, address, channel }) => {
     if (address) return html`<a href=${address} tabindex=${stop} target="_blank" rel="noopener noreferrer">${text}</a>`;
-    return channel ? html`<button class="chat-link" tabindex=${stop} onClick=${() => talk.open(channel)}>${text}</button>` : text;
+    return channel ? html`<button class="chat-link" tabindex=${stop} onClick=${() => talk.choose(channel)}>${text}</button>` : text;
   });
   const parts = spansOf(text).map((span) => (span.kind === "prose" ? linked(span.text) : html`<code class="chat-${span.kind}" dir="ltr">${span.text}</code>`));
   return html`<bdi class="chat-text ${text.startsWith(`* ${user} `) ? "action" : ""}">${parts}</bdi>`;
@@ -82,7 +82,7 @@ function notShown(talk, unsent) {
   const isWarning = failure.rule?.startsWith("receiver_");
   const again = () => talk.outbox.send(Object.assign(unsent, isWarning && { isConfirmed: true }));
   const edit = () => {
-    talk.drafts.set(talk.place, [talk.drafts.get(talk.place), unsent.text].filter(Boolean).join("\n"));
+    talk.drafts.set(talk.destination, [talk.drafts.get(talk.destination), unsent.text].filter(Boolean).join("\n"));
     discard();
   };
   return html`<li key=${unsent.id} class="chat-said chat-unsent ${state}">

@@ -24,9 +24,9 @@ async function claim(talk, user) {
 /** Log in if the teacher has agreed; return whether the wait is over. @param {Talk} talk @param {Waiting} waiting */
 async function isAnswered(talk, { user, code, until }) {
   if ((await talk.ask("granted", { user, name_code: code })).is_granted) {
-    keepCode(user, "");
-    keepCode(unconfirmed(user), code);
-    return !(await talk.enter(user, { protect: true })).error;
+    const failure = await talk.enter(user, { code });
+    if (!failure.error && talk.right === "chat") talk.change({ freshCode: code });
+    return !failure.error;
   }
   if (Date.now() > until) talk.change({ notice: nameTexts().expired });
   return Date.now() > until;

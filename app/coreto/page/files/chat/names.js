@@ -7,6 +7,7 @@ import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { moderate } from "./actions.js";
 import { codeOf, keepCode } from "./codes.js";
+import { hasTouchScreen } from "./composer.js";
 import { AS_TYPED, Ask } from "./menus.js";
 import { Name } from "./messages.js";
 import { AskTeacher, NameRequests } from "./name-requests.js";
@@ -30,6 +31,7 @@ export function Login({ talk, notice }) {
     event.preventDefault();
     if (!name || isWaiting) return;
     setWaiting(true);
+    talk.wantsFocus = !hasTouchScreen(); // a phone's keyboard would cover the new code
     await talk.enter(name, { protect: mayProtect && isTicked, code: codeField.current?.value.trim() });
     setWaiting(false);
   };

@@ -1,13 +1,13 @@
 // Puts the chat and the code for phones into the frame of the page.
 
 import { Dialog } from "../base/dialog.js";
-import { html, useEffect } from "../base/view.js";
+import { html, useLayoutEffect } from "../base/view.js";
 import { app, page, rememberMessage } from "../frame/app.js";
 import { addKey, addListener, addPanel, addTab } from "../frame/registry.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { ring } from "./actions.js";
-import { Chat } from "./chat.js";
+import { Announcer, Chat } from "./chat.js";
 import { Invitation } from "./invitation.js";
 import { RoomChoices } from "./room.js";
 import { NameRequests } from "./name-requests.js";
@@ -19,17 +19,26 @@ export const talk = new Talk((path, data) => app.link.post(path, data), () => ap
 talk.onCalled = () => ring(talk);
 
 /** When the chat is shown again, perhaps on a projector, it does not show a direct chat. */
-function leaveDirectChat() {
+function onLeave() {
   talk.sheet = null;
-  if (isDirect(talk.place)) talk.open([...talk.conversations.all.keys()].find((place) => !isDirect(place)) ?? HOME);
+  talk.concealDirectChat();
 }
 
 function View() {
-  useEffect(() => leaveDirectChat, []);
+  useLayoutEffect(() => onLeave, []);
   return html`<${Chat} talk=${talk} />`;
 }
 
-addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, badge: () => talk.conversations.unreadLabel(page.tab === "chat" ? talk.place : "") });
+/** @param {Event} event */
+function noteUse({ target }) {
+  if (target instanceof Element && target.closest(".chat")) page.isTabFromCard = false;
+}
+for (const type of ["pointerdown", "focusin"]) globalThis.document?.addEventListener(type, noteUse);
+
+const focusEditor = () => /** @type {HTMLElement | null} */ (document.querySelector(".chat-composer textarea, .chat-entrance input"))?.focus();
+
+addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, focusEditor, badge: () => talk.conversations.unreadLabel(page.tab === "chat" ? talk.place : "") });
+addPanel({ name: "announcer", place: "over", isShown: () => page.isLive, View: () => html`<${Announcer} talk=${talk} />` });
 
 addListener((line) => {
   if (!page.isLive) return;

@@ -1,4 +1,7 @@
 // The state of the chat in one tab, and its requests. Every request names its user and its conversation.
+//
+// Text goes to the conversation that the user last chose. If Coreto must close that one, or can't open it, there is no
+// `destination` until the user chooses again. `prompt/session.py` applies the same rule in a terminal.
 
 import { backoff, jittered } from "../base/backoff.js";
 import { recall, remember } from "../base/preferences.js";
@@ -6,10 +9,11 @@ import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
-import { codeOf, keepCode, unconfirmed } from "./codes.js";
+import { codeOf, disownCode, keepCode, unconfirmed, useCluster } from "./codes.js";
 import { Conversations, isForReader } from "./conversations.js";
 import { Drafts } from "./drafts.js";
-import { followLogouts, logOut } from "./logout.js";
+import { InputQueue } from "./input-queue.js";
+import { finishSwitch, followLogouts, logOut } from "./logout.js";
 import { Outbox } from "./outbox.js";
 import { Stretch, cursorOf, isDirect } from "./stretch.js";
 
@@ -18,6 +22,7 @@ import { Stretch, cursorOf, isDirect } from "./stretch.js";
 
 export const HOME = "geral";
 export const EVERYTHING = Number.MAX_SAFE_INTEGER; // as a read position; the servers lower it to the end of the log
+const CLOSED = " "; // saved in place of a conversation while none is open; no name is blank
 const SYNC_MS = 30_000; // between two comparisons with the servers; each may add a read position to the log
 const AGAIN_MS = 2000; // until the next comparison, if the servers could not answer
 const SPREAD_MS_PER_USER = 100; // news for the whole class is followed up within this time for each user online
@@ -32,18 +37,23 @@ const signed = (sentence, author) => (author ? `${sentence} ${nameTexts().didTha
 export class Talk {
   user = keptInTab("user") || recall("user");
   right = "chat";
-  /** The open conversation. */
+  /** The conversation on the screen, or "". */
   place = "";
-  /** Whether an attempt to address somebody else has failed, so that text for `place` needs a confirmation. */
-  isPlaceInDoubt = false;
-  /** The request that parses the latest command. @type {Promise<any>} */
-  lastParse = Promise.resolve();
+  /** The direct chat that Coreto has closed to keep it off a projector, until the user chooses a conversation. */
+  concealed = "";
+  /** The attempt to open `place`, while the servers have yet to confirm it. @type {object | null} */
+  opening = null;
+  inputs = new InputQueue();
+  /** Whether the editor should take the focus when it is drawn next. */
+  wantsFocus = false;
+  /** The latest message for the user in another conversation, for screen readers. @type {Message | null} */
+  announced = null;
   stretch = new Stretch();
   /** The log index after which the unread line is drawn. */
   readUntil = Infinity;
   conversations = new Conversations();
   /** @type {import("./types.js").Lobby} */
-  lobby = { health: "unknown", condition: "unknown", voters: [], rules: {}, channels: [], topics: {}, here: [], protected: [], teachers: [], admitted: [], authors: {} };
+  lobby = { health: "unknown", condition: "unknown", cluster: "", voters: [], rules: {}, channels: [], topics: {}, here: [], protected: [], teachers: [], admitted: [], authors: {} };
   /** For the teacher. @type {import("./types.js").NameRequest[]} */
   nameRequests = [];
   /** A code that this browser has just got, until the user has noted it. */
@@ -71,6 +81,8 @@ export class Talk {
   /** @type {Message[]} */
   #recent = [];
   #hasEntered = false;
+  /** Whether the conversation from before the login or the reload has yet to be opened. */
+  isStarting = true;
   #isEntering = false;
   #show = 0;
   #timer = 0;
@@ -83,6 +95,10 @@ export class Talk {
     this.post = post;
     this.draw = draw;
     followLogouts(this);
+    if (this.inputs.interrupted) {
+      this.drafts.restore("", this.inputs.interrupted); // one of them may have been a /join
+      keepInTab("place", CLOSED);
+    }
     this.outbox = new Outbox((unsent) => this.#deliver(unsent), () => this.change());
     /** Compare the conversations and the open one with the servers. */
     this.sync = oneAtATime(() => this.#sync());
@@ -104,7 +120,8 @@ export class Talk {
     const code = codeOf(user);
     const answer = await this.post(`chat/${name}`, { lang: language(), user, name_code: code, ...data });
     const isCurrent = user === this.user && code === codeOf(user) && !this.#isEntering;
-    if (isCurrent && NAME_LOST.includes(answer.rule)) this.#askAgain(user, answer);
+    // Until the cluster is known, the code may be that of another class.
+    if (isCurrent && this.lobby.cluster && NAME_LOST.includes(answer.rule)) this.#askAgain(user, answer);
     return answer;
   }
 
@@ -124,6 +141,11 @@ export class Talk {
   /** The people whose messages this user does not want to see. @returns {string[]} */
   get ignored() {
     return recall(`ignored ${this.user}`).split("\n").filter(Boolean);
+  }
+
+  /** Where typed text goes, or "". */
+  get destination() {
+    return this.concealed ? "" : this.place;
   }
 
   get unsent() {
@@ -150,7 +172,11 @@ export class Talk {
   /** @param {import("./types.js").Lobby} lobby */
   #takeLobby(lobby) {
     const hasChanged = /** @type {const} */ (["protected", "admitted"]).some((list) => lobby[list].includes(this.user) !== this.lobby[list].includes(this.user));
+    const isNewCluster = lobby.cluster !== this.lobby.cluster;
+    const hadCode = Boolean(codeOf(this.user));
+    useCluster(lobby);
     this.change({ lobby });
+    if (isNewCluster && hadCode && !codeOf(this.user)) return this.leave(); // the user hasn't logged in to this class
     if (hasChanged && !lobby.admitted.includes(this.user)) this.#readAgain(); // earlier private messages may be ours now
     if (hasChanged) this.sync(); // the servers say whether the name is still ours
   }
@@ -182,7 +208,9 @@ export class Talk {
     this.outbox.recognise([message]);
     if (!this.#isNews(message)) return;
     this.conversations.count(message);
-    if (isForReader(message)) this.onCalled();
+    if (!isForReader(message)) return;
+    if (message.place !== this.place || this.showsList) this.announced = message;
+    this.onCalled();
   }
 
   /** @param {Message} message */
@@ -195,17 +223,24 @@ export class Talk {
     if (change === "rename") this.renamed(channel, text, author);
     if (change !== "remove") return;
     this.conversations.all.delete(channel);
-    // The heading stays, so that nothing that is being typed goes to another conversation.
-    if (channel === this.place) this.change({ notice: signed(chatTexts().removed(channel), author) });
+    this.#removed(channel, author);
     this.#syncSoon();
+  }
+
+  /** Close a channel that is gone, unless it has unsent messages to show. @param {string} channel */
+  #removed(channel, author = "") {
+    if (channel !== this.place) return;
+    const notice = signed(chatTexts().removed(channel), author);
+    if (this.unsent.some((one) => one.place === channel && one.state !== "stored")) this.change({ notice });
+    else this.close(notice);
   }
 
   /** @param {string} former @param {string} place */
   renamed(former, place, author = "") {
     this.conversations.rename(former, place);
     for (const one of [...this.#recent, ...this.outbox.all]) if (one.place === former) one.place = place;
-    this.drafts.set(place, this.drafts.get(former) ?? this.drafts.get(place) ?? "");
-    this.drafts.set(former, "");
+    this.drafts.move(former, place);
+    if (keptInTab("place") === former) keepInTab("place", place);
     if (this.place === former) this.change({ place, notice: signed(chatTexts().renamed(former, place), author) });
     if (this.stretch.isStale) this.sync();
     else this.#syncSoon();
@@ -242,26 +277,42 @@ export class Talk {
     this.conversations.isPartial = partial;
     this.conversations.take(index, places, this.#recent.filter((one) => this.#isNews(one)));
     this.change({ active });
-    const { all } = this.conversations;
     // A user who has conversations is known to the servers: another login would only add to the log.
     const channel = places.find((one) => !isDirect(one.place))?.place;
     this.#hasEntered ||= Boolean(channel);
-    const kept = keptInTab("place");
-    const mayReturn = all.has(kept) && (this.right === "chat" || !isDirect(kept)); // a projector opens no direct chat by itself
-    if (!this.place && channel) this.#moveTo(mayReturn ? kept : channel);
+    if (this.right === "chat" && this.lobby.cluster && codeOf(this.user)) keepCode(this.user, codeOf(this.user)); // it works in this cluster
+    if (this.isStarting && channel) await this.#resume(keptInTab("place") || channel);
     await this.loadLatest();
+  }
+
+  /** Open the conversation that this tab showed before. @param {string} place */
+  async #resume(place) {
+    const isMissing = !this.conversations.all.has(place) && place !== CLOSED && !isDirect(place);
+    const newName = isMissing && (await this.#newNameOf(place));
+    if (!this.isStarting || !this.user) return;
+    if (newName) this.renamed(place, newName);
+    const current = newName || place;
+    if (isDirect(current) || this.conversations.all.has(current)) this.#moveTo(current);
+    else this.close();
+    if (this.right !== "chat") this.concealDirectChat();
+  }
+
+  /** @param {string} channel @returns {Promise<string | undefined>} */
+  async #newNameOf(channel) {
+    return new Map(Object.entries((await this.ask("names")).renamed ?? {})).get(channel);
   }
 
   async #loadLatest() {
     const { place, stretch } = this;
-    if (!place) return;
+    if (this.opening) return;
+    if (!place) return void (stretch.isStale = false);
     stretch.ignored = this.ignored;
     const page = await this.ask("history", { place });
     if (page.rule === "channel_unknown") {
-      const renamed = new Map(Object.entries((await this.ask("names")).renamed ?? {})).get(place);
+      const renamed = await this.#newNameOf(place);
       if (renamed) return this.renamed(place, renamed);
       Object.assign(stretch, { isStale: false, isLoaded: true });
-      return this.change(place === this.place ? { notice: chatTexts().removed(place) } : {});
+      return this.#removed(place);
     }
     if (page.error) return;
     stretch.takeLatest(page);
@@ -319,8 +370,8 @@ export class Talk {
     const known = code || codeOf(name);
     let answer = await (protect || code ? this.#protect(name, code) : this.#enter(name));
     if (answer.rule === "name_freed") {
-      keepCode(name, "");
-      answer = await this.#enter(name);
+      answer = await this.ask("enter", { user: name, name_code: "" });
+      if (!answer.error) disownCode(name);
     }
     this.#isEntering = false;
     if (answer.error) {
@@ -328,6 +379,7 @@ export class Talk {
       this.change({ notice: sentenceOf(answer) });
       return { ...answer, error: this.notice };
     }
+    finishSwitch(answer.user);
     if (answer.user !== this.user) this.#become(answer.user);
     this.#hasEntered = !answer.partial;
     const isFresh = !known && this.right === "chat"; // any other page may be on a projector
@@ -373,34 +425,95 @@ export class Talk {
 
   /** @param {string} user */
   #become(user) {
+    // A user whose name was refused gets the drafts and the conversation back at the next login.
+    const author = this.user || keptInTab("author");
+    if (user && user !== author) this.forgetTyped();
+    keepInTab("author", user || author);
     keepInTab("user", user);
     remember("user", user);
-    Object.assign(this, { user, place: "", sheet: null, notice: "", freshCode: "" });
-    this.drafts.clear();
+    Object.assign(this, { user, place: "", concealed: "", opening: null, isStarting: true, announced: null, sheet: null, notice: "", freshCode: "" });
     if (user) this.outbox.drop((one) => one.user !== user);
     this.#forget();
   }
 
-  /** Show a conversation, and join it if necessary. With `showsUnsent`, one with unsent messages need not exist. @param {string} place */
-  async open(place, showsUnsent = false) {
+  /** Whether the drafts are still this user's. They must never reach the next one. @param {string} user */
+  mayKeepDraftsOf(user) {
+    return user === (this.user || keptInTab("author"));
+  }
+
+  /** Drop the drafts and the chosen conversation. */
+  forgetTyped() {
+    this.drafts.clear();
+    this.inputs.clear();
+    keepInTab("place", "");
+    keepInTab("author", "");
+  }
+
+  /** Open a conversation that the user has touched. @param {string} place */
+  choose(place) {
+    const opening = this.open(place);
+    this.inputs.touch(opening);
+    return opening;
+  }
+
+  /**
+   * Open a conversation, and join it if necessary. If that fails, none is open.
+   * @param {string} place @param {() => Promise<string>} [find] returns the conversation that `place` means, or ""
+   */
+  async open(place, find) {
     this.storeRead();
-    if (!(showsUnsent && this.unsent.some((one) => one.place === place)) && !this.conversations.all.has(place)) {
-      const { error } = await this.attempt("mark", { place, joined: true, read: isDirect(place) ? 0 : EVERYTHING });
-      if (error) return false;
-      this.#moveTo(place);
-      await this.sync();
+    if (place === this.concealed) this.drafts.move("", place);
+    this.wantsFocus = true;
+    this.#moveTo(place);
+    if (!place || (!find && (this.conversations.all.has(place) || this.unsent.some((one) => one.place === place)))) {
+      this.loadLatest().then(() => this.stretch.isStale && this.sync());
       return true;
     }
-    this.#moveTo(place);
-    await this.loadLatest();
-    if (this.stretch.isStale) this.sync();
-    return true;
+    const opening = (this.opening = {});
+    const found = find ? await find() : place;
+    const isJoined = found && (this.conversations.all.has(found) || !(await this.attempt("mark", { place: found, joined: true, read: isDirect(found) ? 0 : EVERYTHING })).error);
+    if (this.opening !== opening) return false; // the user has chosen another meanwhile
+    if (isJoined) {
+      this.drafts.move(this.place, found);
+      this.#moveTo(found);
+      this.sync();
+    } else this.close(this.notice);
+    return Boolean(isJoined);
+  }
+
+  /** Send no more text until the user chooses a conversation. What is in the editor stays there. */
+  close(notice = "") {
+    this.drafts.move(this.destination, "");
+    this.#moveTo("");
+    this.change({ notice });
+  }
+
+  /** Keep the open direct chat and its draft off a screen that may be projected. */
+  concealDirectChat() {
+    const direct = this.concealed || this.place;
+    if (!isDirect(direct)) return;
+    if (this.concealed) this.drafts.move("", direct);
+    this.#moveTo("");
+    keepInTab("place", direct);
+    this.change({ concealed: direct });
+  }
+
+  /** Show a channel for a lesson. Text that may be meant for another conversation isn't sent there. @param {string} channel */
+  async present(channel) {
+    this.concealDirectChat();
+    if (!this.conversations.all.has(channel)) await this.ask("mark", { place: channel, joined: true, read: EVERYTHING });
+    const { concealed } = this;
+    this.#moveTo(channel);
+    this.change({ concealed });
+    if (concealed) keepInTab("place", concealed);
+    await this.sync();
   }
 
   /** Show a conversation around one of its messages. @param {Message} message */
   async openAt(message) {
     const { place } = message;
-    if (!(await this.open(place))) return;
+    if (!(await this.choose(place))) return;
+    await this.loadLatest();
     const page = await this.attempt("history", { place, after: cursorOf(message) - 1 });
     if (page.error || place !== this.place) return;
     const stretch = new Stretch();
@@ -412,9 +525,9 @@ export class Talk {
   /** @param {string} place */
   #moveTo(place) {
     const known = this.conversations.all.get(place);
-    keepInTab("place", place);
+    keepInTab("place", place || CLOSED);
     this.outbox.drop((one) => one.state === "stored");
-    this.change({ place, isPlaceInDoubt: false, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
+    this.change({ place, concealed: "", opening: null, isStarting: false, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
   }
 
   /** Record that the reader sees the end of the open conversation. */

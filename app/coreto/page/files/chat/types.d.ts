@@ -58,6 +58,8 @@ export interface Conversation {
 export interface Lobby {
   health: "unknown" | "healthy" | "degraded" | "electing" | "no_majority" | "silent";
   condition: import("../model/types.js").Summary["condition"];
+  /** The cluster's id; "" until Coreto has read the protected names. */
+  cluster: string;
   voters: string[];
   rules: { closed?: boolean; slow?: number; muted?: string[]; muted_authors?: string[] };
   channels: string[];

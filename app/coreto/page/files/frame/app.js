@@ -36,6 +36,8 @@ export const page = {
   /** @type {import("../base/link.js").Contact} */
   contact: "yes",
   tab: "overview",
+  /** Whether a lesson's card has opened the tab, and the user hasn't begun to use it. */
+  isTabFromCard: false,
   networkView: "stage",
   notice: "",
   /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string, terminal?: string }} */
@@ -82,7 +84,7 @@ export function change(changes) {
 /** Open a tab, or one of the views of the network. @param {string} name */
 export function showTab(name) {
   const shown = NETWORK_VIEWS.includes(name) ? { tab: "network", networkView: name } : { tab: name };
-  change({ ...shown, walk: page.walk?.tab === shown.tab ? page.walk : null, selected: "", message: null, unfolded: "" });
+  change({ ...shown, isTabFromCard: false, walk: page.walk?.tab === shown.tab ? page.walk : null, selected: "", message: null, unfolded: "" });
 }
 
 /** @param {typeof page.unfolded} name */

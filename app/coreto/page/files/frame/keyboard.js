@@ -5,7 +5,7 @@ import { breakByKey } from "./breaking.js";
 import { toggleLarge } from "./header.js";
 import { keyHandlers } from "./registry.js";
 import { stepByEvent, togglePlaying } from "./timeline.js";
-import { nextStep, offeredTabs, previousStep } from "./walk.js";
+import { currentTab, nextStep, offeredTabs, previousStep } from "./walk.js";
 
 const forward = () => (page.walk ? nextStep() : stepByEvent(1));
 const backward = () => (page.walk ? previousStep() : stepByEvent(-1));
@@ -30,6 +30,7 @@ const KEYS = {
 function belongsTo(target, key) {
   if (target.matches("input[type=range]")) return key.startsWith("arrow");
   if (target.matches("select")) return ["arrowup", "arrowdown", "enter", "escape"].includes(key);
+  if (target.matches(".chat-composer textarea")) return !key.startsWith("page");
   if (target.matches("input:not([type=checkbox]), textarea, [contenteditable]")) return true;
   if (target.matches("a")) return key === "enter";
   return (key === "enter" || key === " ") && target.matches("button, summary, input");
@@ -37,6 +38,12 @@ function belongsTo(target, key) {
 
 /** @param {string} key @returns {boolean} whether the key did something */
 function press(key) {
+  const { focusEditor } = currentTab();
+  if (focusEditor && ([...key].length === 1 || key === "dead")) {
+    if (page.isTabFromCard && keyHandlers.some((handler) => handler(key))) return true;
+    focusEditor();
+    return false; // the browser then types the key there
+  }
   if (keyHandlers.some((handler) => handler(key)) || breakByKey(key)) return true;
   const tab = offeredTabs().find((one) => one.key === key);
   if (tab) showTab(tab.name);

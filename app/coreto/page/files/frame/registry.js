@@ -19,6 +19,7 @@
  * @property {() => boolean} [isOffered]
  * @property {() => string} [badge]
  * @property {() => View} View
+ * @property {() => void} [focusEditor] makes every printable key text instead of a shortcut
  * @property {() => Step[]} [steps] the steps that Space goes through; without any, Space plays and stops
  */
 
