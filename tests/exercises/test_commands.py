@@ -156,7 +156,7 @@ def test_file_from_an_old_windows_editor_is_read_and_its_line_is_quoted():
     [
         (["simulate", "berkeley"], "To create berkeley.py, run `coreto learn berkeley`"),
         (["simulate", "mine.py", "--level", "4"], "levels 1 to 3"),
-        (["simulate", "mine.py", "--page", "mine.py"], "ends in .html"),
+        (["simulate", "mine.py", "--page", "failure.txt"], "ends in .html"),
         (["simulate", "--level", "1"], "coreto simulate FILE"),
         (["simulate", "mine.py", "--seed", "3"], "(did you mean --seeds?). See coreto simulate --help"),
         (["learn", "mine.py"], "coreto simulate mine.py"),

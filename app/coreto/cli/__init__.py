@@ -20,6 +20,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from coreto.cli.commands import CLIENT_COMMAND_NAMES, ROLES, flags_of
+from coreto.cli.output_guard import check_outputs
 from coreto.cli.parser import language_flag, parse
 from coreto.cli.settings import file_language
 from coreto.cli.statuses import DONE, FAILED, INTERNAL, INTERRUPTED
@@ -75,6 +76,7 @@ def _run(arguments: list[str], streams: contextlib.ExitStack) -> int:
         options = parse(arguments)
         # Tell the error messages which flags this command has, so that their advice fits it.
         streams.enter_context(offering(flags_of(options.command)))
+        check_outputs(options)
         if signals.is_installed():
             _prepare_stop(options, streams)
         if options.command in CLIENT_COMMAND_NAMES:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import argparse
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, NamedTuple, get_args
+from typing import Any, Literal, NamedTuple, get_args
 
 from coreto.cli import argument_types as types
 from coreto.texts import LANGUAGES, N_
@@ -28,6 +28,9 @@ LOAD = "load"
 load."""
 
 
+OutputKind = Literal["", "csv", "xml", "json", "html", "svg", "journal", "export"]
+
+
 class Flag(NamedTuple):
     """A flag or a positional argument."""
 
@@ -37,6 +40,8 @@ class Flag(NamedTuple):
     """Further arguments of argparse's `add_argument`."""
     heading: str = ""
     """The heading under which `--help` lists the flag; see `under`."""
+    writes: OutputKind = ""
+    """The kind of file that the command writes to this path; see `output_guard`."""
 
 
 class Command(NamedTuple):
@@ -63,6 +68,11 @@ def value(
 ) -> Flag:
     """Return a flag or a positional argument that takes a value; `convert` converts the value."""
     return Flag(name, help_text, {"metavar": metavar, "type": convert, **settings})
+
+
+def output(name: str, kind: OutputKind, help_text: str, **settings: object) -> Flag:
+    """Return a flag that names a file to write."""
+    return Flag(name, help_text, {"metavar": "FILE", "type": None, **settings}, writes=kind)
 
 
 def command_line_switch(name: str, help_text: str) -> Flag:
@@ -167,7 +177,7 @@ LOG = value(
     ),
     default=(),
 )
-JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, as a JSON line"))
+JOURNAL = output("--journal", "journal", N_("record every event in this file, as a JSON line"))
 OLDER_FORMS = switch("--older-forms", N_("handle journals, CSV tables and settings as earlier releases did"))
 """For scripts that depend on an earlier release, where a later one behaves differently. docs/en/compatibility.md lists
 the differences, under "Legacy behaviour"."""
@@ -483,7 +493,7 @@ BENCH = Command("bench", N_("benchmark a cluster and verify its replies"), "clie
         BASE_PORT, BROKER, PROXY_SUB),
     *under(OUTPUT,
         [JSON, switch("--csv", N_("print one row for each run, for a spreadsheet"))],
-        value("--svg", "FILE", None, N_("write a plot to this file"))),
+        output("--svg", "svg", N_("write a plot to this file"))),
     value("--job", None, None, argparse.SUPPRESS),
 ))  # fmt: skip
 
@@ -533,9 +543,7 @@ _EVENT_SELECTION = (
     *under(CAPTURES, *_CAPTURE), *under(OUTPUT, OLDER_FORMS),
 )  # fmt: skip
 _PICTURE = (
-    value(
-        "--svg", "FILE", None, N_("save an SVG picture in this file, instead of printing text (- for standard output)")
-    ),
+    output("--svg", "svg", N_("save an SVG picture in this file, instead of printing text (- for standard output)")),
     value("--title", "TEXT", types.message, N_("title above the picture")),
     JSON,
 )
@@ -577,7 +585,7 @@ JOURNAL_COMMANDS = (
               N_("`page` (HTML), `shiviz` (for the ShiViz viewer) or `lines` (JSON Lines with vector clocks)"),
               choices=("page", "shiviz", "lines")),
         *_EVENT_SELECTION,
-        *under(OUTPUT, value("--output", "FILE", None, N_("write to this file (default: standard output)"))),
+        *under(OUTPUT, output("--output", "export", N_("write to this file (default: standard output)"))),
     )),
     Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "viewing.open_page:run_open", (
         _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS_TO_PARENT,
@@ -598,7 +606,7 @@ LAB_COMMANDS = (
             value("scenario", "NAME|FILE", None, N_("name from `coreto scenario list`, or a file (format: "
                                                     "docs/en/scenarios.md)")),
             PROCESSES, LOG, JOURNAL,
-            value("--svg", "FILE", None, N_("draw what happened, and save the picture in this file")),
+            output("--svg", "svg", N_("draw what happened, and save the picture in this file")),
             REPORTS_TO_PARENT,
         )),
         Command("check", N_("check a scenario file, line by line"), "teaching.scenario:run_check", (
@@ -632,8 +640,8 @@ LAB_COMMANDS = (
 _SEED = value("--seed", "N", types.natural, N_("random seed for test data (default: 1)"), default=1)
 _MEMORY = value("--memory", "MIB", types.messages, N_("memory limit per program, in MiB (default: 512)"), default=512)
 _REPORTS = (
-    value("--junit", "FILE", None, N_("also write the results as JUnit XML")),
-    value("--html", "FILE", None, N_("also write an HTML page with a picture of each failure")),
+    output("--junit", "xml", N_("also write the results as JUnit XML")),
+    output("--html", "html", N_("also write an HTML page with a picture of each failure")),
     value(
         "--weights",
         "FILE",
@@ -652,7 +660,7 @@ _PATIENCE = value(
     N_("multiply the startup, heartbeat and election timeouts by this (default: 1)"),
     default=1.0,
 )
-_GRADESCOPE = value("--gradescope", "FILE", None, N_("also write the results for Gradescope"))
+_GRADESCOPE = output("--gradescope", "json", N_("also write the results for Gradescope"))
 _PROGRAM_CHECK_FLAGS = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),
     *under(GRADING,
@@ -700,7 +708,7 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
                   N_("number of groups to check at once (default: one per processor, up to 4)")),
             _PATIENCE, _SEED),
         *under(REPORT_FILES,
-            value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
+            output("--csv", "csv", N_("also write the table as CSV, for a spreadsheet")),
             switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
             switch("--decide", N_("afterwards, open a page to grade undecided rules or overrule a verdict")),
             switch("--no-browser", N_("only print the address"))),
@@ -787,14 +795,14 @@ COMMANDS = (
                   N_("the assigned exercise, or a teacher's exercise file; that file and the solutions run with your "
 "permissions, like any program"), dest="due_exercise"),
             value("--level", "N", int, N_("test only this level of the exercise")),
-            value("--page", "FILE", Path, N_("draw the exercise's failure in this HTML file")),
-            value("--junit", "FILE", None, N_("also write the results as JUnit XML"), dest="levels_junit"),
-            value("--gradescope", "FILE", None, N_("also write the results for Gradescope"), dest="levels_gradescope"),
+            output("--page", "html", N_("draw the exercise's failure in this HTML file"), type=Path),
+            output("--junit", "xml", N_("also write the results as JUnit XML"), dest="levels_junit"),
+            output("--gradescope", "json", N_("also write the results for Gradescope"), dest="levels_gradescope"),
             DATA._replace(help=N_("data folder where solved exercises are recorded")),
         ),
         *under(
             N_("for a class"),
-            value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet"), dest="class_csv"),
+            output("--csv", "csv", N_("also write the table as CSV, for a spreadsheet"), dest="class_csv"),
             switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
         ),
     )),

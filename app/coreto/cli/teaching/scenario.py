@@ -225,10 +225,6 @@ def _picture_file(options: argparse.Namespace) -> Path | None:
     if options.svg is None:
         return None
     file = picture_path(options.svg, say)
-    if options.journal is not None and file.resolve() == Path(options.journal).resolve():
-        raise CommandError(
-            _("The picture and the journal cannot be the same file: choose another file for the picture with --svg.")
-        )
     with _writing(file):
         check_picture(file)
     return file

@@ -1,0 +1,89 @@
+"""No output flag of any command replaces an input or a submission."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from coreto.cli.commands import COMMANDS, Flag
+from coreto.cli.output_guard import check_outputs
+from coreto.cli.parser import parse
+from coreto.cli.statuses import CommandError
+from coreto.output.spreadsheet import table_csv
+from coreto.texts.html_page import html_start
+from coreto.tools.check.reports.autograders import Suite, gradescope_json, junit_xml
+
+EARLIER_REPORTS = {
+    "csv": table_csv([["grupo", "nota"]], excel=True),
+    "xml": junit_xml([]),
+    "json": gradescope_json(Suite("g", "", []), {}, ""),
+    "html": html_start("g", ""),
+}
+
+
+def flags_by_command():
+    for command in COMMANDS:
+        for each in command.actions or [command]:
+            items = [flag for item in each.flags for flag in ([item] if isinstance(item, Flag) else item)]
+            yield list(dict.fromkeys([command.name, each.name])), items
+
+
+def input_of(flags):
+    """Return the flag or positional argument by which a command reads a file, if any."""
+    readers = [flag for flag in flags if re.search("FILE|FOLDER|COMMAND", flag.settings.get("metavar") or "")]
+    return next((flag for flag in readers if flag.name == "--script" or not flag.name.startswith("--")), None)
+
+
+OUTPUTS = [(words, flag, input_of(flags)) for words, flags in flags_by_command() for flag in flags if flag.writes]
+REPORTS = [case for case in OUTPUTS if case[1].writes in EARLIER_REPORTS]
+READING = [case for case in OUTPUTS if case[2]]
+
+
+def label(value):
+    return " ".join(value) if isinstance(value, list) else getattr(value, "name", None)
+
+
+@pytest.fixture(autouse=True)
+def _folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("work/ana").mkdir(parents=True)
+
+
+def is_refused(words, flag, output, reader, source="work"):
+    reading = [reader.name, source] if reader.name.startswith("--") else [source]
+    options = parse([*words, *(["page"] if words == ["export"] else []), *reading, flag.name, output])
+    try:
+        check_outputs(options)
+    except CommandError as error:
+        return "would overwrite" in str(error)
+    return False
+
+
+def test_every_flag_that_writes_a_file_is_guarded():
+    flags = [flag for _words, flags in flags_by_command() for flag in flags if flag.settings.get("metavar") == "FILE"]
+    readers = {"--script", "--proto", "--file", "--weights", "--replay"}
+    assert {flag.name for flag in flags if flag.name.startswith("--") and not flag.writes} == readers
+
+
+@pytest.mark.parametrize(("words", "flag", "reader"), READING, ids=label)
+def test_output_that_is_an_input_under_another_name_is_refused(words, flag, reader):
+    Path("input").write_text(EARLIER_REPORTS.get(flag.writes, "text"), "utf-8")
+    Path(f"same.{flag.writes}").hardlink_to("input")
+    assert is_refused(words, flag, f"work/../same.{flag.writes}", reader, "input")
+
+
+@pytest.mark.parametrize(("words", "flag", "reader"), REPORTS, ids=label)
+def test_report_replaces_only_an_earlier_report_or_a_file_with_its_ending_outside_the_inputs(words, flag, reader):
+    kind = flag.writes
+    submissions = ["a.zip", "a.tar.gz", "ana.pdf", "check.toml", f"work/ana/data.{kind}"]
+    files = dict.fromkeys([*submissions, f"stale.{kind}"], "text") | {"work/ana/__init__.py": "", "empty": ""}
+    files |= dict.fromkeys(["earlier.txt", f"work/earlier.{kind}"], EARLIER_REPORTS[kind])
+    for name, text in files.items():
+        Path(name).write_text(text, "utf-8")
+    refused = [name for name in [*files, "new.txt"] if is_refused(words, flag, name, reader)]
+    assert refused == [*submissions, "work/ana/__init__.py"]
+
+
+def test_two_outputs_in_one_file_are_refused():
+    with pytest.raises(CommandError, match="--junit and --csv name the same file"):
+        check_outputs(parse(["simulate", "work", "--csv", "out", "--junit", "./out"]))
