@@ -10,10 +10,10 @@ import pytest
 
 from coreto.cli import main
 from coreto.cli.teaching import class_table
-from coreto.cli.teaching.class_files import read_class
-from coreto.cli.teaching.class_roster import roster
 from coreto.exercises.our_files import OurFiles
 from coreto.teaching.manual import documents
+from coreto.tools.check.classes.solution_files import read_class
+from coreto.tools.check.classes.solution_roster import roster
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import edited, own_version, solution_text, starter_path
 from tests.support.program import run
@@ -37,7 +37,7 @@ def zipped(files):
 
 
 FILES = {
-    "ana/lamport.py": RIGHT.encode(),
+    "ana/lamport.py": f"{RIGHT}import logging; logging.FileHandler('bia.py', 'w').close()".encode(),
     "ana/server.py": b"open('was-run', 'w')\nclass Node: pass\nclass List(Node): pass\n",
     "bia.py": starter_path("lamport").read_bytes(),
     "caio.py": RIGHT.replace("def on_start(self):", "def on_start(self)").encode(),
@@ -94,6 +94,10 @@ def test_file_without_a_node_is_listed_and_not_run(judged):
     folder, _rows, skipped = judged
     assert skipped == [str(Path("ana/server.py"))]
     assert not (folder / "was-run").exists()
+
+
+def test_students_log_file_replaces_no_submission(judged):
+    assert (judged[0] / "bia.py").read_bytes() == FILES["bia.py"]
 
 
 def test_bom_crlf_and_latin_1_give_the_row_of_the_clean_file(judged):

@@ -75,6 +75,21 @@ def test_failure_in_a_helper_names_its_file_and_line(top, body, line, words):
     assert words in text
 
 
+def test_library_replaces_its_copy_inside_a_package():
+    package = {f"lab/{name}": source for name, source in STUDENT.items()} | {"lab/links.py": "1 / 0"}
+    write_files({name: re.sub(r"from (links|first|util)", r"from lab.\1", text) for name, text in package.items()})
+    with pytest.warns(UserWarning, match="links.py are ignored"):
+        assert_passes("lab/second.py", "teacher/task.py", seeds=0)
+
+
+def test_log_file_is_written_to_a_scratch_folder_and_the_task_still_reads_its_data():
+    write_files(
+        {"grades.txt": "oi", "teacher/task.py": TEACHER["task.py"] + "assert open('grades.txt').close() is None"}
+    )
+    judge(helper("pass", "import logging; logging.FileHandler('grades.txt', 'w').close()"))
+    assert Path("grades.txt").read_text("utf-8") == "oi"
+
+
 def test_library_copy_with_other_comments_gets_no_warning(recwarn):
     judge({"links.py": "# mine\n" + TEACHER["links.py"]}, seeds=0)
     assert not recwarn

@@ -8,12 +8,13 @@ import pytest
 from coreto.cli import main
 from coreto.cli.statuses import CommandError
 from coreto.cli.teaching.autograding import only_submission
-from coreto.cli.teaching.class_files import read_class
-from coreto.cli.teaching.class_projects import ProjectRules, helper_paths
-from coreto.cli.teaching.class_roster import roster
 from coreto.exercises.catalogue import EXERCISES
 from coreto.exercises.our_files import OurFiles
+from coreto.exercises.student_code.helper_files import find_helpers
 from coreto.teaching.manual import documents
+from coreto.tools.check.classes.solution_files import read_class
+from coreto.tools.check.classes.solution_projects import ProjectRules, helper_paths
+from coreto.tools.check.classes.solution_roster import roster
 from tests.exercises.two_part_lab import STUDENT, TEACHER, write_files
 from tests.support.exercises import edited, own_version, solution_text, starter_path
 
@@ -81,6 +82,92 @@ def test_gradescope_ignores_a_spare_file_and_says_so(main_file, spare, source):
     entry = graded({main_file: RIGHT, spare: source})
     assert entry.hand_in == "top"
     assert entry.remark == f"Graded {Path('top', main_file)} and ignored {Path('top', spare)}."
+
+
+def results(files):
+    return [(entry.hand_in, Path(entry.name).name, entry.rule) for entry in entries_of(files)]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("ana/a.py", "ana/b.py"),
+        ("ana/v1/lamport.py", "ana/v2/lamport.py"),
+        ("Ana_7_assignsubmission_file_a.py", "Ana_7_assignsubmission_file_b.py"),
+    ],
+)
+def test_student_with_two_different_solutions_gets_one_row_without_a_grade(first, second):
+    anas, bias = entries_of({first: RIGHT, second: OLDER, "bia/mine.py": RIGHT})
+    assert (anas.file, anas.rule, bias.rule) == (None, "ambiguous", None)
+    assert f"{Path('top', first)}, {Path('top', second)}" in anas.remark
+
+
+def test_student_gets_one_row_for_each_exercise_when_none_is_due():
+    write_files(
+        {"ana/a.py": RIGHT, "ana/b.py": RIGHT.replace("lamport", "berkeley"), "ana/c.py": STARTER, "bia.py": RIGHT}
+    )
+    assert names(roster(read_class(["."]), OUR_FILES)) == [("ana", "a.py"), ("ana", "b.py"), ("bia", "bia.py")]
+
+
+def test_draft_in_a_package_is_not_graded_instead_of_the_solution_that_the_package_exports():
+    package = {
+        "__init__.py": "from .mine import *",
+        "util.py": "",
+        "mine.py": RIGHT,
+        "draft.py": f"from . import util\n{OLDER}",
+    }
+    files = {f"ana/lab/{name}": source for name, source in package.items()}
+    assert results(files | {"bia.py": RIGHT})[0] == ("ana", "mine.py", "ambiguous")
+
+
+def test_platform_rows_keep_the_names_in_the_download():
+    files = {"ana_11_901_mine.py": RIGHT, "bia_LATE_12_902_mine-1.py": RIGHT, "caio_13_text.html": ""}
+    files |= {"anon_x7Kp2_903_mine.py": f"import util\n{RIGHT}", "anon_x7Kp2_904_util-2.py": ""}
+    assert results(files) == [
+        ("ana_11_901_mine", "ana_11_901_mine.py", None),
+        ("anon_x7Kp2_903_mine", "anon_x7Kp2_903_mine.py", None),
+        ("bia_LATE_12_902_mine-1", "bia_LATE_12_902_mine-1.py", None),
+        ("caio_13_text", "caio_13_text.html", "no-node"),
+    ]
+
+
+@pytest.mark.parametrize("name", ["lab_1_{0}00_lamport.py", "sd_2024_{0}00_student{0}.py"])
+def test_teachers_own_numbering_is_not_taken_for_one_canvas_student(name):
+    assert [rule for *_names, rule in results({name.format(number): RIGHT for number in (1, 2, 3)})] == [None] * 3
+
+
+def test_canvas_file_named_by_itself_imports_only_its_students_uploads():
+    write_files({"ana_11_901_mine.py": "import util, rule", "ana_11_902_util-1.py": "", "bia_12_903_rule.py": ""})
+    assert list(find_helpers(Path("ana_11_901_mine.py"), "import util, rule")) == ["util"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["import ana.util", "from ..ana import util", "from top.ana import util", "from ana.mine import *", "import model"],
+)
+@pytest.mark.parametrize("init", [{}, {"bia/__init__.py": "", "__init__.py": ""}])
+def test_no_form_of_import_reaches_a_classmate_or_the_teachers_solution(line, init, monkeypatch):
+    source = f"{line}\n{RIGHT}"
+    files = {"ana/mine.py": RIGHT, "ana/util.py": "", "bia/mine.py": source, "model.py": RIGHT} | init
+    (bias,) = (entry.file for entry in entries_of(files) if entry.hand_in == "bia")
+    assert helper_paths(bias, only_importable=True) <= {Path("top/bia/__init__.py")}
+    monkeypatch.chdir("top")
+    found = {helper.path.resolve() for helper in find_helpers(Path("bia/mine.py"), source).values()}
+    assert found <= {Path(name).resolve() for name in ("bia/mine.py", "bia/__init__.py", "__init__.py")}
+
+
+def test_zip_of_a_packages_contents_imports_the_package_by_its_lost_name():
+    (entry,) = entries_of({"__init__.py": "", "mine.py": f"import lab.util\n{RIGHT}", "util.py": ""})
+    assert entry.file.helpers["lab.util"].path == Path("top/util.py")
+
+
+@pytest.mark.processes
+def test_ambiguous_submission_has_no_verdict_in_the_table_and_the_exit_status(capsys):
+    write_files({"top/ana/a.py": RIGHT, "top/ana/b.py": OLDER, "top/bia.py": RIGHT})
+    assert main(["simulate", "top", "--seeds", "0", "--level", "1", "--json", "--lang", "en"]) == 3
+    rows = json.loads(capsys.readouterr().out)["files"]
+    assert [(row["result"], row["rule"]) for row in rows] == [("no verdict", "ambiguous"), ("passed", None)]
+    assert rows[0]["sentence"].count("Not graded") == 1
 
 
 def test_gradescope_does_not_choose_between_students():

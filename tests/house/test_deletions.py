@@ -54,6 +54,7 @@ AUDITED = {
     "tools/check/classes/archives.py": TEMPORARY,
     "tools/check/classes/class_check.py": NAMED_OUTPUT,
     "tools/check/classes/decisions.py": "rewrites the teacher's file with its old text and a new decision",
+    "tools/check/classes/hand_ins.py": TEMPORARY,
     "tools/check/programs/copies.py": TEMPORARY,
     "tools/check/programs/runner.py": TEMPORARY,
     "tools/check/programs/sandbox.py": TEMPORARY,

@@ -10,10 +10,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
 from coreto.exercises.engine.goal import LONG_HOLD_PERIOD, LONG_HOLD_SEED
+from coreto.exercises.engine.isolation import check_nodes_alone
 from coreto.exercises.engine.simulation import simulate
 from coreto.exercises.judges.judge import Judge
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX, Schedule
@@ -27,7 +29,8 @@ from coreto.texts import _
 from coreto.texts.user_text import excerpt
 
 REPEATED_SEEDS = 2
-"""The first seeds of each level run twice, to check that the solution is deterministic."""
+"""The first seeds of each level run twice, to check that the solution is deterministic. They are also replayed one
+node at a time (see `isolation`)."""
 COUNTED_SEEDS, COUNTED_SECONDS = range(10), 2.0
 """`count_messages` uses these seeds of level 1, and counts until this many seconds after the last request. No run ends
 sooner, so all solutions are counted over the same time."""
@@ -121,7 +124,22 @@ class Search:
                 on_seed(seed)
             return seed, self.test_seed(level, seed, seed in seeds[:REPEATED_SEEDS])
 
-        return shortest_failure(map(test, seeds))
+        failed_run = shortest_failure(map(test, seeds))
+        if failed_run is None:
+            self.check_isolation(level, seeds[:REPEATED_SEEDS])
+        return failed_run
+
+    def check_isolation(self, level: int, seeds: Sequence[int]) -> None:
+        """Raise `FailureError` if the nodes communicate through memory in these seeds, which have passed."""
+        for seed in seeds:
+            for schedule in self.exercise.draw_schedules(level, seed):
+                judge = self.exercise.judge(schedule)
+                run = self._simulate(judge)
+                # Another run overwrites what this one left in any memory that loading the solution doesn't reset.
+                for other_seed in set(seeds) - {seed}:
+                    self._run(self.draw_schedule(level, other_seed))
+                if run.failure is None:
+                    check_nodes_alone(self.solution, judge, run, partial(self._run_copy, schedule))
 
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
         """Run the schedules of one seed, and shrink the first that fails. The result is independent of other seeds.
@@ -238,6 +256,10 @@ class Search:
         solution.monitor.begin_run(judge.schedule)
         with solution.console.as_standard_streams():
             return simulate(solution, judge, is_inspected=is_inspected, is_audited=is_audited)
+
+    def _run_copy(self, schedule: Schedule, copy: Solution) -> Run:
+        with copy.console.as_standard_streams():
+            return simulate(copy, self.exercise.judge(schedule))
 
     def _shrink(self, schedule: Schedule, run: Run) -> FailedRun:
         assert run.failure is not None

@@ -12,6 +12,8 @@ from pathlib import Path
 from types import FrameType
 from typing import NamedTuple
 
+from coreto.exercises.scratch_folder import absolute
+
 _LINES_PER_FILE = 1_000_000
 """Exceeds the number of lines in the largest allowed file."""
 HIDDEN_SUFFIX = " (search)"
@@ -19,13 +21,15 @@ HIDDEN_SUFFIX = " (search)"
 
 
 class Helper(NamedTuple):
-    """A module from the solution's folder, or from the task's library."""
+    """A module from the solution's project, or from the task's library."""
 
     path: Path
     source: str
     problem: str = ""
     """Why importing it fails, if it can't be read or belongs to someone else."""
     is_library: bool = False
+    is_main: bool = False
+    """Marks the name under which the main file runs, if it belongs to a package."""
 
     @property
     def is_package(self) -> bool:
@@ -114,7 +118,7 @@ class SourceMap:
     def file_name(self, path: Path) -> str:
         """Return the file name to use in stack frames. It is absolute, because the packaged program would resolve a
         relative name against its own files."""
-        return f"{path.absolute()}{self._suffix}"
+        return f"{absolute(path)}{self._suffix}"
 
     def source_of(self, file_name: str, main_source: str) -> str:
         return main_source if file_name == self.main_file else self.helpers[self._module_names[file_name]].source
@@ -140,7 +144,9 @@ class SourceMap:
         file_number = list(self.helpers).index(name) + 1
         line = HelperLine(file_number * _LINES_PER_FILE + number)
         line.path, line.number, line.code = helper.path, number, code_at(number, helper.source)
-        line.label = name.replace(".", "/") + ("/__init__.py" if helper.is_package else ".py")
+        own_package = next((main.rpartition(".")[0] for main, each in self.helpers.items() if each.is_main), "")
+        file_name = name.replace(".", "/") + ("/__init__.py" if helper.is_package else ".py")
+        line.label = file_name.removeprefix(own_package.replace(".", "/") + "/")
         line.is_library = helper.is_library
         line.main_label = self.path.name
         return line

@@ -19,6 +19,7 @@ from coreto.exercises.catalogue import DEFAULT_SEEDS, EXERCISES
 from coreto.exercises.explaining.digest import Digest, needs_digest
 from coreto.exercises.explaining.explanation import TEXT_COLUMNS, Explanation
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.scratch_folder import new_scratch_folder, working_in
 from coreto.exercises.search import Search
 from coreto.exercises.source_map import NO_HELPERS, SourceMap
 from coreto.exercises.student_code.debugging import has_debugger
@@ -145,7 +146,7 @@ class _Test:
 
     @contextmanager
     def _loaded(self, monitor: Monitor, *, is_visible: bool) -> Iterator[Search]:
-        with process_restored((SOLUTION_MODULE, TASK_MODULE)):
+        with new_scratch_folder() as folder, working_in(folder), process_restored((SOLUTION_MODULE, TASK_MODULE)):
             try:
                 solution = Solution(self._path, self._source, monitor, sys.stdout if is_visible else None)
             except FailureError:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import sys
 from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
 from enum import Enum
 from itertools import islice
 from json.encoder import encode_basestring
 from queue import Queue
+from types import MemberDescriptorType
 
 from coreto.exercises.node import Node
 
@@ -21,7 +24,7 @@ OUTER_ITEMS_MAX = 250
 
 def variables_of(node: Node) -> dict[str, str]:
     """Return the variables that the student's code has created in a node."""
-    return {name: _describe_variable(value) for name, value in vars(node).items() if name not in Node.__annotations__}
+    return {name: _describe_variable(value) for name, value in _attributes(node) if name not in Node.__annotations__}
 
 
 def _describe_variable(value: object) -> str:
@@ -51,8 +54,22 @@ def describe(value: object, depth: int = 0) -> str:
         return repr(value).partition(" at 0x")[0]
     if isinstance(value, Node) or callable(value) or depth >= DEPTH_MAX:
         return f"<{type(value).__name__}>"
-    fields = [f"{name}={describe(field, depth + 1)}" for name, field in getattr(value, "__dict__", {}).items()]
+    fields = [f"{name}={describe(field, depth + 1)}" for name, field in _attributes(value)]
     return f"{type(value).__name__}({', '.join(fields)})"
+
+
+def _attributes(value: object) -> Iterator[tuple[str, object]]:
+    """Yield an object's slots, base classes first and in the order of their declaration, and then its `__dict__`."""
+    for kind in reversed(type(value).__mro__):
+        declared = vars(kind).get("__slots__")
+        if declared is None:
+            continue
+        slots = [name for name, slot in vars(kind).items() if isinstance(slot, MemberDescriptorType)]
+        order = list(declared) if isinstance(declared, tuple | list) else []
+        for name in sorted(slots, key=[*order, *slots].index):
+            with suppress(AttributeError):  # the slot is empty
+                yield name, vars(kind)[name].__get__(value)
+    yield from getattr(value, "__dict__", {}).items()
 
 
 def _describe_collection(

@@ -91,6 +91,14 @@ TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
         ({"g1/client/check.toml": "", "g1/server/check.toml": ""}, "g1"),
         ({"g1/compose.yaml": COMPOSE, "g1/old/a/compose.yaml": COMPOSE, "g1/old/b/compose.yaml": COMPOSE}, "g1"),
         ({"g1.zip": "torn"}, "g1"),
+        ({"A_1_assignsubmission_file/p.zip": PROJECT, "A_1_assignsubmission_onlinetext/onlinetext.html": ""},
+         "A_1_assignsubmission_file"),
+        ({"A_1_assignsubmission_file_p.zip": PROJECT, "A_1_assignsubmission_file_essay.zip": ESSAY},
+         "A_1_assignsubmission_file_p"),
+        ({"a_1_90_p.zip": PROJECT, "a_LATE_1_95_p-1.zip": PROJECT, "b_2_91_compose.yaml": COMPOSE, "b_2_92_a.py": "",
+          "c_3_link.html": ""}, "a_LATE_1_95_p-1 b_2 c_3"),
+        ({"lab_1_100_chat.zip": PROJECT, "lab_1_200_chat.zip": PROJECT}, "lab_1_100_chat lab_1_200_chat"),
+        ({"x-submissions/x-g1/compose.yaml": COMPOSE, "x-submissions/x-g2/compose.yaml": COMPOSE}, "x-g1 x-g2"),
     ],
 )  # fmt: skip
 def test_class_is_found_however_it_was_packed_and_one_group_stays_one(tmp_path, files, names):
@@ -175,6 +183,21 @@ def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_cl
     assert "b&amp;lt" in pages.index_page(groups, {})
     Gradebook(groups, Outputs(folder=tmp_path / "out", weights={})).write()
     assert "Assignment 2026, part 1" in (tmp_path / "out" / groups[0].page).read_text("utf-8")
+
+
+def test_loose_uploads_are_one_project_and_rival_projects_get_no_grade(check_class, tmp_path):
+    download = tmp_path / "class"
+    for number, name in enumerate(("compose-1.yaml", "server.py", *(f"{name}.txt" for name in "abcdef")), 90):
+        (download / f"ana_11_{number}_{name}").write_text("no-login")
+    zipped(download / "bia_12_70_chat.zip", {"compose.yaml": ""})
+    zipped(download / "bia_12_71_forum.zip", {"compose.yaml": "json"})
+    zipped(download / "good.zip", {"chat/compose.yaml": "", "chat-old/compose.yaml": "json"})
+    zipped(download / "odd.zip", {"chat/compose.yaml": "", "forum/compose.yaml": "json"})
+    groups = {group.name: group for group in check_class()}
+    assert "no-login" in check_class.ran
+    assert [groups[name].is_judged() for name in ("ana_11", "bia_12", "good", "odd")] == [True, False, True, False]
+    assert groups["bia_12"].notes == ("Any of these may be the project: chat.zip, forum.zip. Remove the others.",)
+    assert groups["good"].count("wrong") == 0
 
 
 @pytest.mark.expects_crash("RuntimeError")

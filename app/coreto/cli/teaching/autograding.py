@@ -9,17 +9,16 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from coreto.cli.statuses import USAGE, CommandError
-from coreto.cli.teaching.class_files import ClassFile
-from coreto.cli.teaching.class_projects import ProjectRules, is_backup_of
-from coreto.cli.teaching.class_roster import NO_NODE, Entry
 from coreto.exercises.catalogue import EXERCISES, name_in
 from coreto.exercises.our_files import OurFiles
-from coreto.exercises.student_code.source_clues import declared_exercise, fingerprint
-from coreto.exercises.student_code.source_files import NOTEBOOK_ENDING, PYTHON_ENDINGS
+from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.trace import Failure
 from coreto.exercises.workers.class_verdicts import NOT_JUDGED, FileVerdict
-from coreto.texts import _
+from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import reason_of, with_home
+from coreto.tools.check.classes.solution_choice import choices_by_exercise
+from coreto.tools.check.classes.solution_projects import ProjectRules
+from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, graded_instead_of
 from coreto.tools.check.reports.autograders import Case, Suite, gradescope_json, junit_xml
 from coreto.tools.compose.folders import name_list
 
@@ -30,8 +29,8 @@ class ResultFiles:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.due = EXERCISES.get(name_in(options.due_exercise or ""))
-        self._junit = _output_path("--junit", options.levels_junit)
-        self._gradescope = _output_path("--gradescope", options.levels_gradescope)
+        self._junit = _output_path(options.levels_junit)
+        self._gradescope = _output_path(options.levels_gradescope)
         self.paths = [path for path in (self._junit, self._gradescope) if path]
         self._name = ", ".join(options.files)
         self._level = options.level
@@ -44,7 +43,7 @@ class ResultFiles:
         self.write([FileVerdict(self._name)])
         try:
             yield
-        except CommandError as error:
+        except ExplainedError as error:
             if not self._has_results:
                 self.write([FileVerdict(self._name, failure=Failure(NOT_JUDGED, str(error)))])
             raise
@@ -93,12 +92,10 @@ def only_submission(entries: list[Entry], rules: ProjectRules, our_files: OurFil
     """Choose the file for Gradescope. A student's folder may also hold other exercises, starters and backups."""
     found = [entry for entry in entries if entry.rule != NO_NODE]
     files = [entry.file for entry in found if entry.file]
-    due_names = (None, rules.due.name) if rules.due else EXERCISES
-    files = [file for file in files if declared_exercise(file.source) in due_names] or files
-    files = [file for file in files if not our_files.recognize(file.source)] or files
-    files.sort(key=lambda file: (not rules.has_main_name(file), len(str(file.name))))
-    files[1:] = [file for file in files[1:] if not _is_spare(file, files[0], rules)]
-    solutions = [entry for entry in found if entry.file in files] or found[:1]
+    ours = {file.name for file in files if our_files.recognize(file.source)}
+    choices = choices_by_exercise(files, rules, ours)
+    known = [rivals for rivals in choices if declared_exercise(rivals[0].source) in EXERCISES]
+    solutions = [entry for entry in found if any(entry.file in rivals for rivals in known or choices)] or found[:1]
     if len(solutions) > 1:
         names = name_list([entry.name for entry in solutions])
         sentence = _(
@@ -107,34 +104,11 @@ def only_submission(entries: list[Entry], rules: ProjectRules, our_files: OurFil
         )
         raise CommandError(sentence, USAGE)
     (chosen,) = solutions
-    if others := [entry.name for entry in found if entry is not chosen]:
-        remark = _("Graded {file} and ignored {others}.", file=chosen.name, others=name_list(others))
-        return chosen._replace(remark=f"{remark} {chosen.remark}".strip())
-    return chosen
+    return graded_instead_of(chosen, [entry for entry in found if entry is not chosen])
 
 
-def _is_spare(file: ClassFile, main: ClassFile, rules: ProjectRules) -> bool:
-    """Whether a file is a copy or backup of the main one, or lies in or below a properly named one's folder."""
-    if _code_of(file) == _code_of(main) or is_backup_of(file, main):
-        return True
-    is_same_exercise = declared_exercise(file.source) in (None, declared_exercise(main.source)) or bool(rules.due)
-    return is_same_exercise and rules.has_main_name(main) and file.name.is_relative_to(main.name.parent)
-
-
-def _code_of(file: ClassFile) -> list[str]:
-    sources = [file.source, *(helper.source for helper in file.helpers.values())]
-    return [fingerprint(source) or source for source in sources]
-
-
-def _output_path(flag: str, value: str | None) -> Path | None:
-    if value is None:
-        return None
-    # In `--junit ana.py bia.py`, the flag would otherwise overwrite a solution.
-    if value.lower().endswith((*PYTHON_ENDINGS, NOTEBOOK_ENDING, ".zip")):
-        raise CommandError(
-            _("{flag} would overwrite {file}. Name a file for the results.", flag=flag, file=value), USAGE
-        )
-    return Path(with_home(value))
+def _output_path(value: str | None) -> Path | None:
+    return None if value is None else Path(with_home(value))
 
 
 def _write(path: Path, text: str) -> None:

@@ -1,7 +1,7 @@
 """`coreto simulate FOLDER`, or several files: tests the exercises of a whole class, and prints a table for the teacher.
 
-`class_files` reads the files, `class_roster` gives each student's submission at least one row, and `judge_class` runs
-the solutions. The table also compares how many messages each solution sends against Coreto's worked solution.
+`solution_files` reads the files, `solution_roster` gives each student's submission at least one row, and `judge_class`
+runs the solutions. The table also compares how many messages each solution sends against Coreto's worked solution.
 """
 
 from __future__ import annotations
@@ -16,9 +16,6 @@ from pathlib import Path
 from coreto.cli.printing import columns, say, show_data, show_lines
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.cli.teaching.autograding import ResultFiles, only_submission
-from coreto.cli.teaching.class_files import ClassFile, Content, read_class, skipped
-from coreto.cli.teaching.class_projects import ProjectRules
-from coreto.cli.teaching.class_roster import NO_NODE, Entry, roster
 from coreto.cli.teaching.exercises import DEFAULT_SEEDS, chosen_levels, chosen_seeds
 from coreto.cli.teaching.own_exercise import OwnExercise, own_exercise_of, simulate_command
 from coreto.exercises.catalogue import EXERCISES, Exercise, name_in
@@ -31,7 +28,7 @@ from coreto.exercises.student_code.source_clues import declared_exercise
 from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.exercises.tasks.exercise_file import EXERCISE_MISTAKE
 from coreto.exercises.trace import Failure
-from coreto.exercises.workers.class_verdicts import NOT_JUDGED, Assignment, FileVerdict, HandIn, judge_class
+from coreto.exercises.workers.class_verdicts import AMBIGUOUS, NOT_JUDGED, Assignment, FileVerdict, HandIn, judge_class
 from coreto.exercises.workers.worker_pool import WorkerPool, default_jobs
 from coreto.output.control_characters import visible, width
 from coreto.output.results import Column, Rows
@@ -40,6 +37,9 @@ from coreto.output.tables import table_lines
 from coreto.teaching.manual import documents
 from coreto.texts import N_, _
 from coreto.texts.user_text import reason_of, with_home
+from coreto.tools.check.classes.solution_files import ClassFile, Content, read_class, skipped
+from coreto.tools.check.classes.solution_projects import ProjectRules
+from coreto.tools.check.classes.solution_roster import NO_NODE, Entry, roster
 
 _HEADINGS = {
     "file": N_("file"),
@@ -73,7 +73,7 @@ def run_class(
     if options.page is not None:
         raise CommandError(_("--page draws one file's failure. Give only that file."), USAGE)
     csv_path = None if options.class_csv is None else Path(with_home(options.class_csv))
-    if csv_path is not None and (csv_path.is_dir() or csv_path.suffix == ".py" or not csv_path.parent.is_dir()):
+    if csv_path is not None and (csv_path.is_dir() or not csv_path.parent.is_dir()):
         raise CommandError(_("--csv needs the name of a file in an existing folder, such as class.csv."), USAGE)
     outputs = [path for path in (csv_path, *(result_files.paths if result_files else ())) if path]
     entries, skipped_names = _read_roster(options, outputs, due, own)
@@ -86,6 +86,7 @@ def run_class(
 
     verdicts, was_interrupted = _judge_until_interrupted(hand_ins, assignment, options, write_results)
     write_results(verdicts)
+    verdicts += [_verdict_to_write(entry, None) for entry in entries if entry.rule == AMBIGUOUS]
     counted_exercises = {verdict.exercise for verdict in verdicts if verdict.exercise and verdict.messages is not None}
     solution_messages = {name: _count_messages_of_solution(name) for name in counted_exercises & EXERCISES.keys()}
     verdicts_by_name = {verdict.name: verdict for verdict in verdicts}
@@ -190,8 +191,8 @@ def _exit_status(verdicts: list[FileVerdict]) -> int:
 def _is_teachers(file: ClassFile, outputs: list[Path], own: OwnExercise | None) -> bool:
     """The command's own output and the exercise file are nobody's submission."""
     if file.content is Content.OTHER:
-        return file.name.absolute() in map(Path.absolute, outputs)
-    return own is not None and file.name.absolute() == own.file.path.absolute()
+        return file.shown.absolute() in map(Path.absolute, outputs)
+    return own is not None and file.shown.absolute() == own.file.path.absolute()
 
 
 def _assignment(options: argparse.Namespace, due: Exercise | None, own: OwnExercise | None) -> Assignment:
@@ -211,6 +212,7 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
     result = NO_SOLUTION if verdict is None else verdict.result
     verdict = verdict or FileVerdict(entry.name)
     failure = verdict.failure
+    remark = "" if entry.rule == AMBIGUOUS else entry.remark  # which is the failure
     if failure and isinstance(failure.line, HelperLine):  # the `line` column refers to the row's file
         failure = failure._replace(line=None, sentence=f"{failure.line}: {failure.sentence}")
     return {
@@ -225,7 +227,7 @@ def _row(entry: Entry, verdict: FileVerdict | None, solution_messages: dict[str,
         "seed": verdict.failed_seed,
         "line": failure.line if failure else None,
         "rule": failure.rule if failure else entry.rule,
-        "sentence": " ".join(filter(None, (entry.remark, failure and failure.sentence, *verdict.warnings))) or None,
+        "sentence": " ".join(filter(None, (remark, failure and failure.sentence, *verdict.warnings))) or None,
         "hand_in": entry.hand_in,
     }
 

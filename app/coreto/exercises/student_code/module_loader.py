@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 import traceback
 from collections.abc import Callable
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -40,18 +41,34 @@ class ModuleLoader:
     ) -> None:
         self._main = main
         self._helpers = sources.helpers
+        self._main_path = sources.path
         self._execute = execute
         self._fallback = fallback
         self._modules = {"": ModuleType(main.__name__)}
         # A folder is a package even without an `__init__.py`.
         self._names = {name.rsplit(".", depth)[0] for name in self._helpers for depth in range(name.count(".") + 1)}
-        if sources.path.stem not in self._names and not is_reserved(sources.path.stem):
+        is_script = not any(helper.is_main for helper in self._helpers.values())
+        if is_script and sources.path.stem not in self._names and not is_reserved(sources.path.stem):
             self._modules[sources.path.stem] = main  # a helper may import the main file
         self._names.update(self._modules)
+        self._by_path: dict[Path, ModuleType] = {}
+        """A file runs only once, even if the program imports it under two names."""
+        self._execute_main: Callable[[], None] | None = None
+
+    def run_main(self, execute: Callable[[], None]) -> None:
+        """Run the main file. If it belongs to a package, import it from there, so that `__init__.py` runs first."""
+        name = next((name for name, helper in self._helpers.items() if helper.is_main), None)
+        if name is None:
+            execute()
+            return
+        self._main.__package__ = _package_of(name, self._helpers[name])
+        self._execute_main = execute
+        self._load(name)
 
     @property
     def loaded_helpers(self) -> list[ModuleType]:
-        return [module for name, module in self._modules.items() if name and module is not self._main]
+        modules = dict.fromkeys(module for name, module in self._modules.items() if name)
+        return [module for module in modules if module is not self._main]
 
     def import_module(
         self,
@@ -67,7 +84,8 @@ class ModuleLoader:
         if is_for_python or (not level and top_name not in self._names):
             return self._fallback(name, globals, locals, fromlist, level)
         module = self._load(full_name)
-        for member in fromlist or ():
+        members = vars(module).get("__all__", ()) if fromlist == ("*",) else fromlist
+        for member in members or ():
             submodule = f"{full_name}.{member}".lstrip(".")
             if submodule in self._names and not hasattr(module, member):
                 self._load(submodule)
@@ -88,17 +106,30 @@ class ModuleLoader:
         helper = self._helpers.get(name)
         if helper and helper.problem:
             raise UnavailableModuleError(helper.problem, name=name)
+        if helper and helper.path == self._main_path:
+            self._modules[name] = self._main
+            execute, self._execute_main = self._execute_main, None
+            if execute:
+                execute()
+            return self._main
+        if helper and helper.path in self._by_path:
+            return self._modules.setdefault(name, self._by_path[helper.path])
         module = ModuleType(f"{self._main.__name__}.{name}")
         # Register it before it runs, for circular imports and for `dataclasses`.
         self._modules[name] = sys.modules[module.__name__] = module
         if helper:
-            module.__package__ = name if helper.is_package else name.rpartition(".")[0]
+            module.__package__ = _package_of(name, helper)
+            self._by_path[helper.path] = module
             try:
                 self._execute(module, helper)
             except BaseException:
-                del self._modules[name], sys.modules[module.__name__]
+                del self._modules[name], sys.modules[module.__name__], self._by_path[helper.path]
                 raise
         return module
+
+
+def _package_of(name: str, helper: Helper) -> str:
+    return name if helper.is_package else name.rpartition(".")[0]
 
 
 def error_text(error: BaseException, main_module: str) -> str:

@@ -3,7 +3,8 @@
 All nodes run in one process, so they could agree through such a variable, which real nodes cannot. After the solution
 has loaded, a `Snapshot` records the contents of every object that its module can reach: through globals, classes,
 default arguments, closures, slots and containers. The nodes themselves are created later, so they are not in it. If
-anything in the snapshot differs after a run, a node has changed shared memory.
+anything in the snapshot differs after a run, a node has changed shared memory. This names the variable; `isolation`
+finds sharing through places that the snapshot can't see.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ _Record = tuple[Variable, Callable[[], list[object]], list[object]]
 class Snapshot:
     """The state of everything that lives outside the nodes."""
 
-    def __init__(self, module: ModuleType, *helpers: ModuleType) -> None:
+    def __init__(self, *modules: ModuleType) -> None:
         self._modules: dict[str, ModuleType] = {}
         self._views: list[Collection[object]] = []
         """Live views of all namespaces and plain containers. Comparing them in one pass is fast enough for every
@@ -77,7 +78,7 @@ class Snapshot:
         self._seen: dict[int, object] = {}
         self._viewed: list[object] = []
         """The result of `_read_views` at the last check that found no changes."""
-        self.add(module, *helpers)
+        self.add(*modules)
 
     def add(self, *modules: ModuleType) -> None:
         """Add modules to the snapshot. Pass them in the order in which they started loading."""

@@ -8,25 +8,29 @@ from __future__ import annotations
 
 import ast
 import builtins
+import copy
 import difflib
 import inspect
 import linecache
 import random
 import sys
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any, NoReturn, TextIO
 
 from coreto.exercises.node import Node
+from coreto.exercises.scratch_folder import absolute
 from coreto.exercises.source_map import Helper, code_at
 from coreto.exercises.student_code.chance import LazyRandom
 from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
 from coreto.exercises.student_code.module_loader import ModuleLoader, error_text
 from coreto.exercises.student_code.monitor import Monitor
+from coreto.exercises.student_code.process_state import process_restored
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
 from coreto.exercises.student_code.source_clues import (
@@ -67,21 +71,38 @@ class Solution:
         self.monitor = monitor or Monitor(path)
         """Tracks the running solution, and records a *refusal* if it tries something forbidden."""
         self.console = Console(self.monitor, terminal)
+        self._terminal = terminal
         self._sources = self.monitor.sources
         self._trees = {self._sources.main_file: self._parse(self._sources.main_file, source)}
         """By file name. A helper's syntax error is reported only if the helper gets imported."""
         for helper in self._sources.helpers.values():
             if tree := parse_or_none(helper.source):
                 self._trees[self._sources.file_name(helper.path)] = tree
+        self._imports_uuid, self._imports_statistics = self._imports("uuid"), self._imports("statistics")
+        self._code: dict[str, CodeType] = {}
+        self._load()
+        self._check_handlers()
+        self.shared_state.add(self._module, *self._loader.loaded_helpers)
+
+    @contextmanager
+    def loaded_again(self) -> Iterator[Solution]:
+        """Run the solution's files again, and yield that copy. It has its own modules, classes and variables."""
+        with process_restored((MODULE_NAME,)):
+            twin = copy.copy(self)
+            self.monitor.caches = {}
+            twin._load()
+            yield twin
+
+    def _load(self) -> None:
         self.generator = LazyRandom(0)
         """The generator behind the solution's `random` module. `NodeDriver` seeds it."""
         self._uuid_generator = LazyRandom(1)
         """Separate, so that a call to `random.seed` can't make UUIDs collide."""
         self.seeders: list[Callable[[int], None]] = [self.generator.seed_later]
         """The functions to call with the random seed for the next handler call."""
-        if self._imports("uuid"):
+        if self._imports_uuid:
             self.seeders.append(lambda seed: self._uuid_generator.seed_later(seed + 1))
-        if self._imports("statistics"):  # it draws from the real `random`
+        if self._imports_statistics:  # it draws from the real `random`
             self.seeders.append(random.seed)
         self.has_setup = False
         """Whether a node has been given `self.setup`."""
@@ -92,15 +113,14 @@ class Solution:
         self._builtins = vars(builtins) | inserted_functions(self.monitor)
         self._builtins.update(
             __import__=self._import,
-            breakpoint=(terminal and self.monitor.breakpoint_function()) or self.console.breakpoint,
+            breakpoint=(self._terminal and self.monitor.breakpoint_function()) or self.console.breakpoint,
             open=self._refuse_io,
             input=self._refuse_io,
         )
         self._execute_main()
         self._is_loading = False
         self.node_class = self._find_node_class()
-        self._check_handlers()
-        self.shared_state = Snapshot(self._module, *self._loader.loaded_helpers)
+        self.shared_state = Snapshot()
         """The state outside the nodes right after loading, for `check_nothing_is_shared`."""
 
     def failure_of(self, error: BaseException) -> Failure:
@@ -205,14 +225,16 @@ class Solution:
     def _execute(self, module: ModuleType, path: Path, source: str) -> None:
         """Run a file's top level, with builtins that control its imports and block file and keyboard access."""
         file_name = self._sources.file_name(path)
-        tree = self._parse(file_name, source)
-        vars(module).update(__file__=str(path.absolute()), __builtins__=self._builtins)
+        vars(module).update(__file__=str(absolute(path)), __builtins__=self._builtins)
         # The debugger shows these lines. It could not read a file in an old Windows encoding itself.
         linecache.cache[file_name] = (0, None, [f"{line}\n" for line in source.split("\n")], file_name)
-        # Insert calls that make loop order deterministic and report caught exceptions to the monitor.
-        rewrite(tree)
         with warnings.catch_warnings(action="ignore"):
-            exec(tagged_with_file(compile(tree, file_name, "exec", dont_inherit=True)), vars(module))
+            if file_name not in self._code:
+                tree = self._parse(file_name, source)
+                # Insert calls that make loop order deterministic and report caught exceptions to the monitor.
+                rewrite(tree)
+                self._code[file_name] = tagged_with_file(compile(tree, file_name, "exec", dont_inherit=True))
+            exec(self._code[file_name], vars(module))
 
     def _import(self, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `__import__`
         """Import a module. Helpers that are first imported inside a handler are added to the shared-state check."""
@@ -244,7 +266,7 @@ class Solution:
         random.seed(0)
         try:
             with self.console.as_standard_streams():
-                self._execute(self._module, self.path, self.source)
+                self._loader.run_main(partial(self._execute, self._module, self.path, self.source))
         except BaseException as error:
             raise FailureError(self.failure_of(error)) from None
         if refusal := self.monitor.take_refusal():  # the solution caught the `Misuse`

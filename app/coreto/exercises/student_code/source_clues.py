@@ -141,6 +141,13 @@ def inherits_node(source: str, helper_sources: list[str]) -> bool:
     return any(is_class and base in node_names for _name, base, is_class in own_links)
 
 
+def extends_class_of(source: str, other_source: str) -> bool:
+    """Whether a file's classes have a base that only the other file defines."""
+    links = list(_inheritance_links(source))
+    bases = {base for _name, base, _is_class in links} - {name for name, _base, is_class in links if is_class}
+    return any(is_class and name in bases for name, _base, is_class in _inheritance_links(other_source))
+
+
 def _inheritance_links(source: str) -> Iterator[tuple[str, str | None, bool]]:
     """Yield `(name, base, is_class)` for each `class name(base)` and each `import base as name`."""
     tree = parse_or_none(source)

@@ -13,6 +13,7 @@ from dataclasses import FrozenInstanceError
 from pathlib import Path
 from typing import NamedTuple, NoReturn
 
+from coreto.exercises.scratch_folder import absolute
 from coreto.exercises.source_map import (
     NO_HELPERS,
     Helpers,
@@ -20,7 +21,7 @@ from coreto.exercises.source_map import (
     code_at,
     locate,
 )
-from coreto.exercises.student_code.helper_files import find_helpers
+from coreto.exercises.student_code.helper_files import find_library
 from coreto.exercises.student_code.module_loader import error_text
 from coreto.exercises.trace import Failure, FailureError, Report
 from coreto.exercises.variables import describe
@@ -51,8 +52,7 @@ class ExerciseFile(NamedTuple):
 
     def with_library(self) -> ExerciseFile:
         """Read the library from the disk."""
-        helpers = find_helpers(self.path, self.source)
-        return self._replace(library={name: helper._replace(is_library=True) for name, helper in helpers.items()})
+        return self._replace(library=find_library(self.path, self.source))
 
     @property
     def sources(self) -> SourceMap:
@@ -61,7 +61,7 @@ class ExerciseFile(NamedTuple):
     @property
     def file_name(self) -> str:
         """The name in stack frames; see `SourceMap.file_name`."""
-        return str(self.path.absolute())
+        return str(absolute(self.path))
 
     @property
     def seems_exercise(self) -> bool:

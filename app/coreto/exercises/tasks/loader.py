@@ -13,12 +13,14 @@ import sys
 import warnings
 from pathlib import Path
 from types import CodeType, ModuleType
+from typing import Any
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, Level
 from coreto.exercises.judges.from_file import FileJudge
 from coreto.exercises.judges.report_types import REPORT_TYPES, is_report_type
 from coreto.exercises.planning.schedule import SMALL_CLUSTER_MAX
 from coreto.exercises.planning.strikes import StrikeSource, draw_strikes
+from coreto.exercises.scratch_folder import absolute
 from coreto.exercises.source_map import Helper
 from coreto.exercises.student_code.helper_files import import_statements
 from coreto.exercises.student_code.imports import STANDARD_MODULES
@@ -73,14 +75,19 @@ def _execute(file: ExerciseFile) -> list[ModuleType]:
     library_code = {helper: _compile(file, helper.path, helper.source) for helper in file.library.values()}
 
     def execute_helper(helper_module: ModuleType, helper: Helper) -> None:
-        vars(helper_module).update(__builtins__=own_builtins, __file__=str(helper.path.absolute()))
+        vars(helper_module).update(__builtins__=own_builtins, __file__=str(absolute(helper.path)))
         exec(library_code[helper], vars(helper_module))
 
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # `dataclasses` looks for it there
     loader = ModuleLoader(module, file.sources, execute_helper, __import__)
-    own_builtins = vars(module)["__builtins__"] = vars(builtins) | {"__import__": loader.import_module}
+    own_builtins = vars(module)["__builtins__"] = vars(builtins) | {"__import__": loader.import_module, "open": _open}
     file.call(exec, task_code, vars(module))
     return [module, *loader.loaded_helpers]
+
+
+def _open(file: str | int, *arguments: Any, **options: Any) -> object:  # noqa: ANN401 -- those of `open`
+    """Let the task read its data by a relative path, although it runs in the solution's scratch folder."""
+    return open(absolute(Path(file)) if isinstance(file, str) else file, *arguments, **options)  # noqa: PTH123
 
 
 def _compile(file: ExerciseFile, path: Path, source: str) -> CodeType:

@@ -30,6 +30,9 @@ SEEDS_MIN = 200
 """Limits are calculated for at least this many seeds, to leave room for shrinking a failure."""
 NOT_JUDGED = "not-judged"
 """The `Failure.rule` of a file that could not be read or run. Like `TOO_SLOW`, it says nothing about the algorithm."""
+AMBIGUOUS = "ambiguous"
+"""The `Failure.rule` of a submission in which several files may be the solution."""
+_WITHOUT_VERDICT = (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, AMBIGUOUS, EXERCISE_MISTAKE)
 
 
 class HandIn(NamedTuple):
@@ -81,7 +84,7 @@ class FileVerdict:
     def result(self) -> str:
         if self.failure is None:
             return "passed"
-        return "no verdict" if self.failure.rule in (TOO_SLOW, PYTHON_ENDED, NOT_JUDGED, EXERCISE_MISTAKE) else "failed"
+        return "no verdict" if self.failure.rule in _WITHOUT_VERDICT else "failed"
 
 
 def unattended_limits(seeds: range) -> Limits:

@@ -22,6 +22,7 @@ from typing import IO, Any, NamedTuple, TextIO
 
 from coreto.exercises.engine.simulation import collect_garbage_less_often
 from coreto.exercises.planning.schedule import Schedule
+from coreto.exercises.scratch_folder import working_in
 from coreto.exercises.search import Search
 from coreto.exercises.source_map import (
     NO_HELPERS,
@@ -50,6 +51,7 @@ class Setup(NamedTuple):
     """Set only for the worker in which the student's `print` and `breakpoint` work. The others have no terminal."""
     exercise_file: ExerciseFile | None = None
     helpers: Helpers = NO_HELPERS
+    scratch_folder: str = "."
 
 
 class Refused(NamedTuple):
@@ -107,7 +109,7 @@ def _serve(tasks: IO[bytes], replies: IO[bytes]) -> None:
     sources = SourceMap(setup.path, setup.helpers, hides_from_debugger=has_debugger() and not is_replay)
     watchdog = Watchdog(setup.path, setup.source, setup.limits, report_limit, setup.exercise_file, sources)
     watchdog.start(replies)
-    with watchdog.resting() if is_replay and has_debugger() else nullcontext():
+    with working_in(setup.scratch_folder), watchdog.resting() if is_replay and has_debugger() else nullcontext():
         _run_tasks(setup, watchdog, tasks, replies)
 
 

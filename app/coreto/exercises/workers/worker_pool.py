@@ -123,7 +123,10 @@ class WorkerPool:
     def test_level(self, level: int, seeds: range, on_seed: Callable[[int], None] | None = None) -> FailedRun | None:
         """Return the shortest failure that was found, or None if all seeds pass."""
         with closing(self._results(level, seeds, on_seed)) as results:
-            return shortest_failure(results)
+            failed_run = shortest_failure(results)
+        if failed_run is None:
+            result_of(self._submit(Search.check_isolation, level, seeds[:REPEATED_SEEDS]))
+        return failed_run
 
     def count_messages(self) -> float:
         """Return the average number of messages in a run without faults."""

@@ -22,6 +22,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from coreto.exercises.scratch_folder import new_scratch_folder
 from coreto.exercises.source_map import HIDDEN_SUFFIX, SourceMap
 from coreto.exercises.trace import Failure, FailureError
 from coreto.exercises.workers.limits import QUIT_STATUS
@@ -50,7 +51,8 @@ class WorkerProcess:
     def __init__(self, setup: Setup, terminal: int | None = None) -> None:
         """`terminal` is the file descriptor for the solution's output. If it is given, the worker also inherits our
         standard input."""
-        self._setup = setup
+        self._scratch = new_scratch_folder()
+        self._setup = setup._replace(scratch_folder=self._scratch.name)
         reading_end, writing_end = os.pipe()
         self._tasks = os.fdopen(writing_end, "wb")
         try:
@@ -87,7 +89,7 @@ class WorkerProcess:
         """Shut down the worker. Don't call this while another thread is in `call`."""
         with suppress(OSError):
             self._tasks.close()
-        with self._process:
+        with self._scratch, self._process:
             self.kill()
 
     def _receive(self) -> object:

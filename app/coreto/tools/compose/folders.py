@@ -98,17 +98,20 @@ def choose(files: Sequence[Path], folder: Path, part: int | None) -> ChosenFile:
     """
 
     def order(file: Path) -> tuple[object, ...]:
-        is_for_part = part is not None and re.search(
-            rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower()
-        )
-        preference = -NAMES.index(file.name) if file.name in NAMES else 0
-        services = _service_count(folder / file) if compose_files([file]) else 0
-        return bool(is_for_part), -len(file.parts), services, natural_sort_key(file.parent.as_posix()), preference
+        name_rank = -NAMES.index(file.name) if file.name in NAMES else 0
+        return *preference(file, folder, part), natural_sort_key(file.parent.as_posix()), name_rank
 
     chosen_file = max(sorted(files, key=lambda file: natural_sort_key(file.name), reverse=True), key=order)
     other_names = name_list([file.as_posix() for file in files if file != chosen_file])
     note = _("{file} was used rather than {others}.", file=printable(chosen_file.as_posix(), 100), others=other_names)
     return ChosenFile(chosen_file, note if other_names else "")
+
+
+def preference(file: Path, folder: Path, part: int | None) -> tuple[bool, int, int]:
+    """Return the evidence that `choose` weighs. Among files with the same evidence, it can only guess."""
+    is_for_part = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
+    services = _service_count(folder / file) if compose_files([file]) else 0
+    return bool(is_for_part), -len(file.parts), services
 
 
 def is_litter(name: str) -> bool:

@@ -33,6 +33,7 @@ from coreto.tools.check.classes.archives import ArchiveError
 from coreto.tools.check.classes.decisions import one_line
 from coreto.tools.check.classes.group import GroupResults
 from coreto.tools.check.classes.hand_ins import (
+    AmbiguousError,
     HandIn,
     HandInProject,
     content_digest,
@@ -201,7 +202,7 @@ class ClassCheck:
         group_folder = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
-            settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
+            settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or hand_in.fingerprint()])
             key = hashlib.sha256(settings).hexdigest()
             if not self._ignores_saved and (saved := _read_saved(group_folder / GROUP_RESULTS_FILE, key)):
                 return saved
@@ -221,8 +222,8 @@ class ClassCheck:
         page = f"{group_folder.name}/{PAGE}"
         with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
             try:
-                project = open_project(hand_in.path, Path(scratch), self._plan.part)
-            except ArchiveError as error:
+                project = open_project(hand_in.gathered(Path(scratch)), Path(scratch), self._plan.part, may_guess=False)
+            except (AmbiguousError, ArchiveError) as error:
                 return GroupResults(hand_in.name, notes=(str(error),), page=page)
             digest = content_digest(project.root)
             reports, problems = self._check_programs(project)

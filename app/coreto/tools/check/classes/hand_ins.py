@@ -6,14 +6,18 @@ A project is identified by its compose file or `check.toml`. It may be nested in
 
 from __future__ import annotations
 
+import filecmp
 import hashlib
 import os
-from collections import Counter
+import re
+import shutil
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.exercises.class_download import Upload, is_build_output, is_in_backup_folder, uploads_in
 from coreto.texts import _
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, names_in, unpack
@@ -27,6 +31,7 @@ from coreto.tools.compose.folders import (
     is_litter,
     name_list,
     natural_sort_key,
+    preference,
 )
 from coreto.wire.names import printable
 
@@ -37,10 +42,28 @@ ARCHIVES_MAX = 20
 
 
 class HandIn(NamedTuple):
-    """What one group handed in: a folder or an archive."""
+    """What one group handed in: a folder, an archive, or several files in a learning platform's download."""
 
     name: str
     path: Path
+    uploads: tuple[tuple[str, Path], ...] = ()
+    """The original name and the path of each of several files. `path` is then the class's folder."""
+
+    def fingerprint(self) -> str:
+        return "".join(map(fingerprint, [path for _name, path in self.uploads] or [self.path]))
+
+    def gathered(self, scratch: Path) -> Path:
+        """Return one folder or archive with all that the group handed in."""
+        if not self.uploads:
+            return self.path
+        (folder := scratch / "uploads").mkdir()
+        for name, path in self.uploads:
+            shutil.copyfile(path, folder / name)
+        return folder
+
+
+class AmbiguousError(Exception):
+    """Raised if a submission has several projects, and nothing shows which one is meant."""
 
 
 class HandInProject(NamedTuple):
@@ -76,6 +99,8 @@ def open_class(path: Path, scratch: Path, report_progress: Callable[[str], None]
     archive_count = 0
     # Descend while there is only one folder or archive. `names` is the path taken.
     while len(names) < DEPTH_MAX and len(hand_ins := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
+        if hand_ins[0].uploads:
+            break
         names.append(hand_ins[0].name)
         inner = hand_ins[0].path
         if not inner.is_dir():
@@ -118,7 +143,7 @@ def _is_class(folder: Path) -> bool:
     if _has_project(files_in(folder, depth=0)):
         return False
     candidates = (hand_in for hand_in in _hand_ins_or_none(folder) if not says("piece of a project", hand_in.name))
-    return sum(_project_score(hand_in.path) > 0 for hand_in in candidates) > 1
+    return sum(bool(hand_in.uploads) or _project_score(hand_in.path) > 0 for hand_in in candidates) > 1
 
 
 def _project_score(path: Path) -> int:
@@ -146,32 +171,69 @@ def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
         raise SubmissionError(
             _("{folder} is not a folder. Choose the one that has a subfolder for each group.", folder=folder)
         ) from None
+    paths = [path for path in paths if not is_litter(path.name) and path.name not in (".git", RESULTS_MARKER)]
+    uploads = uploads_in(folder.name, [path.name for path in paths], _may_be_project)
+    uploads_by_student: dict[str, dict[Path, Upload]] = defaultdict(dict)
     hand_ins = []
     ignored_names = []
     for path in paths:
-        if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
-            continue
         # A folder with `RESULTS_MARKER` holds earlier results, not a group.
         is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
         ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
-        if (is_folder or ending) and not path.name.startswith("."):
-            hand_ins.append(HandIn(_valid_text(path.name[: len(path.name) - len(ending)]), path))
+        upload = uploads.get(path.name)
+        if upload and not upload.is_replaced and (is_folder or os.path.isfile(path)):  # noqa: PTH113
+            uploads_by_student[upload.student][path] = upload
+        elif (is_folder or ending) and not path.name.startswith(".") and not upload:
+            hand_ins.append(_whole_hand_in(path))
         else:
             ignored_names.append(_valid_text(path.name))
+    hand_ins += [_hand_in_of(student, folder, own) for student, own in uploads_by_student.items()]
+    hand_ins.sort(key=lambda hand_in: natural_sort_key(hand_in.name if hand_in.uploads else hand_in.path.name))
     if not hand_ins:
         raise SubmissionError(_("{folder} contains no group subfolders.", folder=folder))
     # `g1.zip` and the folder `g1` would both be called `g1`, so the archive keeps its extension.
     counts = Counter(hand_in.name for hand_in in hand_ins)
     with_unique_names = [
-        hand_in if counts[hand_in.name] == 1 else HandIn(_valid_text(hand_in.path.name), hand_in.path)
+        hand_in
+        if counts[hand_in.name] == 1 or hand_in.uploads
+        else HandIn(_valid_text(hand_in.path.name), hand_in.path)
         for hand_in in hand_ins
     ]
     return with_unique_names, ignored_names
 
 
-def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInProject:
+def _may_be_project(name: str) -> bool:
+    return bool(archive_ending(Path(name))) or "compose" in name.lower()
+
+
+def _whole_hand_in(path: Path) -> HandIn:
+    ending = "" if path.is_dir() else archive_ending(path)
+    return HandIn(_valid_text(path.name[: len(path.name) - len(ending)]), path)
+
+
+def _hand_in_of(student: str, folder: Path, uploads: dict[Path, Upload]) -> HandIn:
+    """If one of a student's entries holds the project, the submission keeps that entry's name, because saved results
+    and the teacher's decisions refer to it."""
+    packed = [path for path in uploads if path.is_dir() or archive_ending(path)]
+    has_loose_project = _has_project(Path(upload.name) for path, upload in uploads.items() if path not in packed)
+    scores = {path: _project_score(path) if len(packed) > 1 else 0 for path in packed}
+    best = [path for path in packed if scores[path] == max(scores.values())]
+    if best and not has_loose_project and (len(best) == 1 or not scores[best[0]] or best[0].is_dir()):
+        return _whole_hand_in(best[0])
+    files = tuple(
+        (upload.name if upload.name.strip(".") else path.name, path)
+        for path, upload in uploads.items()
+        if not path.is_dir()
+    )
+    return HandIn(_valid_text(student), folder, files)
+
+
+def open_project(path: Path, scratch: Path, part: int | None = None, *, may_guess: bool = True) -> HandInProject:
     """Find the project in a folder or archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
-    fails. If there is a folder per assignment part, prefer the one for `part`."""
+    fails. If there is a folder per assignment part, prefer the one for `part`.
+
+    Without `may_guess`, raise `AmbiguousError` if several projects are equally likely.
+    """
     notes: list[str] = []
     for level in range(NESTING_MAX + 1):
         if not path.is_dir():
@@ -186,8 +248,8 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> HandInPr
             break
         scores = {file: _project_score(path / file) for file in archives[:ARCHIVES_MAX]}
         likeliest = [file for file, score in scores.items() if score == max(scores.values())]
-        path = path / _choose(likeliest, path, part, notes)
-    compose = _choose(composes, path, part, notes) if composes else None
+        path = path / _choose(likeliest, path, part, notes, may_guess=may_guess or max(scores.values()) < 2)
+    compose = _choose(composes, path, part, notes, may_guess=may_guess) if composes else None
     programs = path / _choose(settings, path, part, notes).parent if settings else None
     return HandInProject(path, compose, programs, notes)
 
@@ -213,12 +275,30 @@ def content_digest(folder: Path) -> str:
     return digest.hexdigest()[:12]
 
 
-def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
+def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str], *, may_guess: bool = True) -> Path:
     """Pick one candidate, appending any note about the choice to `notes`."""
-    file, note = choose(files, folder, part)
-    if note:
-        notes.append(note)
-    return file
+    current = [file for file in files if not is_in_backup_folder(file / "x") and not is_build_output(file)] or files
+    chosen = choose(current, folder, part).file
+    if not may_guess:
+        rank = preference(chosen, folder, part)
+        tied = [file for file in current if file != chosen and preference(file, folder, part) == rank]
+        if rivals := [file for file in tied if _is_other_project(file, chosen, folder)]:
+            names = name_list(sorted(file.as_posix() for file in (chosen, *rivals)))
+            raise AmbiguousError(_("Any of these may be the project: {files}. Remove the others.", files=names))
+    if others := name_list([file.as_posix() for file in files if file != chosen]):
+        notes.append(_("{file} was used rather than {others}.", file=printable(chosen.as_posix(), 100), others=others))
+    return chosen
+
+
+def _is_other_project(file: Path, chosen: Path, folder: Path) -> bool:
+    """Numbered folders are parts or versions of one project, so the last one counts. Identical copies are one."""
+    if not archive_ending(file):
+        file, chosen = file.parent, chosen.parent
+    if re.sub(r"\d+", "", str(file)) == re.sub(r"\d+", "", str(chosen)):
+        return False
+    if archive_ending(file):
+        return not filecmp.cmp(folder / file, folder / chosen, shallow=False)
+    return content_digest(folder / file) != content_digest(folder / chosen)
 
 
 def _valid_text(name: str) -> str:

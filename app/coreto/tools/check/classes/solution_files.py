@@ -1,6 +1,6 @@
 """Reads a class's exercise submissions from folders and archives.
 
-This is the first step of `coreto simulate FOLDER`; `class_roster` and `class_table` follow. A solution is a file with a
+This is the first step of `coreto simulate FOLDER`; `solution_roster` follows. A solution is a file with a
 subclass of `Node`. This module detects solutions by scanning their source, without running it. Other files run only if
 a solution imports them.
 """
@@ -10,18 +10,19 @@ from __future__ import annotations
 import glob
 import os
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
-from itertools import islice
+from itertools import accumulate, islice
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.cli.statuses import USAGE, CommandError
+from coreto.exercises.class_download import is_build_output, uploads_in
 from coreto.exercises.source_map import (
     NO_HELPERS,
     Helpers,
 )
-from coreto.exercises.student_code.source_clues import may_have_node
+from coreto.exercises.student_code.source_clues import declared_exercise, may_have_node
 from coreto.exercises.student_code.source_files import (
     NOTEBOOK_ENDING,
     PYTHON_ENDINGS,
@@ -29,11 +30,17 @@ from coreto.exercises.student_code.source_files import (
     read_source,
 )
 from coreto.exercises.workers.class_verdicts import HandIn
-from coreto.texts import _
+from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, reason_of, with_home
 from coreto.tools.check.classes.archives import ArchiveError, archive_ending, unpack
 from coreto.tools.check.classes.hand_ins import NESTING_MAX
 from coreto.tools.compose.folders import FOLDERS_MAX, RESULTS_MARKER, files_in, is_litter, natural_sort_key
+
+
+class NoSuchFileError(ExplainedError):
+    """Raised if a name on the command line matches no file."""
+
+    status = 2
 
 
 class Content(Enum):
@@ -54,16 +61,29 @@ class ClassFile(NamedTuple):
     """A file found under one of the paths on the command line."""
 
     name: Path
-    """The path to show. It leads through archives as if they were folders, as in `class/ana.zip/lamport.py`."""
+    """The path as the student wrote it. It leads through archives as if they were folders, as in
+    `class/ana.zip/lamport.py`, and through a student's folder if a platform has prefixed the file's name."""
     content: Content
     source: str = ""
     problem: str = ""
     helpers: Helpers = NO_HELPERS
     warning: str = ""
-    """Both are filled in by `class_projects`."""
+    """Both are filled in by `solution_projects`."""
+    student: Path | None = None
+    """Identifies the student, if a learning platform has named the file or a folder around it."""
+    path_in_download: Path | None = None
+
+    @property
+    def shown(self) -> Path:
+        """The path that the teacher sees on disk."""
+        return self.path_in_download or self.name
 
     def for_judging(self) -> HandIn:
-        return HandIn(str(self.name), self.source, self.problem, self.helpers)
+        helpers = {
+            name: helper._replace(path=self.shown) if helper.path == self.name else helper
+            for name, helper in self.helpers.items()
+        }
+        return HandIn(str(self.shown), self.source, self.problem, helpers)
 
 
 def read_class(names: Iterable[str]) -> dict[Path, list[ClassFile]]:
@@ -73,7 +93,59 @@ def read_class(names: Iterable[str]) -> dict[Path, list[ClassFile]]:
     for root in dict.fromkeys(_paths(names)):
         files_by_root[root] = [file for file in _read(root, root, 0) if file.name not in seen_names]
         seen_names.update(file.name for file in files_by_root[root])
-    return files_by_root
+    return _with_students({root: _without_build_output(root, files) for root, files in files_by_root.items()})
+
+
+def _without_build_output(root: Path, files: list[ClassFile]) -> list[ClassFile]:
+    """Drop a project's built copies, unless they are all that a student has handed in."""
+    built = {file.name for file in files if is_build_output(file.name.relative_to(root))}
+    sources = [file for file in files if file.content is Content.NODE and file.name not in built]
+    folders = {folder for file in sources for folder in file.name.parents}
+
+    def has_source(name: Path) -> bool:
+        output = next(folder for folder in name.parents if not is_build_output(folder.relative_to(root) / "x"))
+        return (output.parent if output.name in ("build", "dist") else output) in folders
+
+    return [file for file in files if file.name not in built or not has_source(file.name)]
+
+
+def _with_students(files_by_root: dict[Path, list[ClassFile]]) -> dict[Path, list[ClassFile]]:
+    """Undo what a learning platform has done to the names, at whatever depth its download lies."""
+    entries: dict[Path, set[str]] = defaultdict(set)
+    solutions: set[Path] = set()
+    declared: set[Path] = set()
+    for root, files in files_by_root.items():
+        for file in files:
+            paths = _paths_down_to(file.name, root)
+            for path in paths:
+                entries[path.parent].add(path.name)
+            if file.content is Content.NODE:
+                solutions.update(paths)
+                declared.update(paths if declared_exercise(file.source) else ())
+    work = declared or solutions  # a base class is no further solution
+    uploads = {
+        folder / name: upload
+        for folder, names in entries.items()
+        for name, upload in uploads_in(folder.absolute().name, names, lambda name: folder / name in work).items()  # noqa: B023 -- called at once
+    }
+
+    def restored(file: ClassFile, root: Path) -> ClassFile:
+        entry = next((path for path in _paths_down_to(file.name, root) if path in uploads), None)
+        if entry is None:
+            return file
+        upload = uploads[entry]
+        student = entry.with_name(upload.student)
+        folder = student / f"old {upload.number}" if upload.is_replaced else student
+        name = folder / (upload.name or entry.name) / file.name.relative_to(entry)
+        return file._replace(name=name if upload.name else file.name, student=student, path_in_download=file.name)
+
+    if [file.name for files in files_by_root.values() for file in files] == list(files_by_root)[:1]:
+        return files_by_root  # a single file finds its own helpers
+    return {root: [restored(file, root) for file in files] for root, files in files_by_root.items()}
+
+
+def _paths_down_to(name: Path, root: Path) -> list[Path]:
+    return list(accumulate(name.parts[len(root.parts) :], Path.joinpath, initial=root))
 
 
 def find_hand_ins(names: Iterable[str]) -> tuple[list[HandIn], list[str]]:
@@ -83,18 +155,18 @@ def find_hand_ins(names: Iterable[str]) -> tuple[list[HandIn], list[str]]:
 
 
 def in_order(files: Iterable[ClassFile]) -> list[ClassFile]:
-    return sorted(files, key=lambda file: natural_sort_key(str(file.name)))
+    return sorted(files, key=lambda file: natural_sort_key(str(file.shown)))
 
 
 def skipped(files: Iterable[ClassFile]) -> list[str]:
-    return [str(file.name) for file in in_order(files) if file.content is Content.NO_NODE]
+    return [str(file.shown) for file in in_order(files) if file.content is Content.NO_NODE]
 
 
 def _paths(names: Iterable[str]) -> Iterator[Path]:
     for name in map(with_home, names):
         matches = [name] if Path(name).exists() else glob.glob(name)  # noqa: PTH207 -- Windows' shells expand no `*`
         if not matches:
-            raise CommandError(_("I can't read {file}: {reason}.", file=name, reason=_("there is no such file")), USAGE)
+            raise NoSuchFileError(_("I can't read {file}: {reason}.", file=name, reason=_("there is no such file")))
         yield from map(Path, matches)
 
 

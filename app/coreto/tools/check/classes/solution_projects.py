@@ -6,19 +6,22 @@ Imports are resolved only among the files passed in, so nobody can import a clas
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection
-from itertools import permutations
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.cli.teaching.class_files import ClassFile, Content
 from coreto.exercises.catalogue import EXERCISES, Exercise
+from coreto.exercises.class_download import BACKUP_SUFFIX
 from coreto.exercises.source_map import NO_HELPERS, Helper, Helpers
 from coreto.exercises.student_code.helper_files import Reader, find_helpers, library_warnings
-from coreto.exercises.student_code.source_clues import declared_exercise, inherits_node
+from coreto.exercises.student_code.source_clues import declared_exercise, extends_class_of, inherits_node
 from coreto.texts import _
+from coreto.tools.check.classes.solution_files import ClassFile, Content
 
-_BACKUP_SUFFIX = re.compile(r"[-_. ]+(old|bak|backup|orig|copy|c[oó]pia|antig[oa]|velh[oa])[-_ ()\d]*$", re.IGNORECASE)
+_BASE_NAME = re.compile(r"(?<![a-z])(base|abstract|common|comum|core|shared|helpers?|utils?)(?![a-z])", re.IGNORECASE)
+"""Names a student's own base class, and not a classmate."""
 _TEST_NAME = re.compile(r"^test|_test$", re.IGNORECASE)
 _TEST_CODE = re.compile(r"\b(def test|pytest\b|unittest\b|assert_passes\b)")
 _TEST_TOOL = re.compile(r"^(from|import) (pytest|unittest)\b|\bassert_passes\b", re.MULTILINE)
@@ -27,6 +30,10 @@ _TEST_TOOL = re.compile(r"^(from|import) (pytest|unittest)\b|\bassert_passes\b",
 def is_test(file: ClassFile) -> bool:
     has_test_name = _TEST_NAME.search(file.name.stem) or file.name.parent.name in ("tests", "testes")
     return file.name.name == "conftest.py" or bool(has_test_name and _TEST_CODE.search(file.source))
+
+
+def has_backup_name(file: ClassFile) -> bool:
+    return BACKUP_SUFFIX.search(_stem(file)) is not None
 
 
 def is_backup_of(file: ClassFile, original: ClassFile) -> bool:
@@ -51,8 +58,16 @@ def reader_of(own_files: Collection[ClassFile], class_names: Collection[Path] = 
 
 
 def helper_paths(file: ClassFile, *, only_importable: bool = False) -> set[Path]:
-    helpers = [helper for helper in file.helpers.values() if not helper.is_library]
+    helpers = [helper for helper in file.helpers.values() if not helper.is_library and helper.path != file.name]
     return {helper.path for helper in helpers if not (only_importable and helper.problem)}
+
+
+def importers_of(files: list[ClassFile]) -> dict[Path, list[ClassFile]]:
+    importers = defaultdict(list)
+    for file in files:
+        for path in helper_paths(file):
+            importers[path].append(file)
+    return importers
 
 
 class ProjectRules(NamedTuple):
@@ -71,7 +86,10 @@ class ProjectRules(NamedTuple):
         linked = [self._with_helpers(file, read) for file in files if not self.is_library_copy(file)]
         candidates = [file for file in linked if file.content in (Content.NODE, Content.UNREADABLE)]
         programs = [file for file in candidates if not is_test(file)] or list(filter(_stands_alone, candidates))
-        solutions = [file for file in programs if not any(self.is_helper_of(file, other) for other in programs)]
+        importers = importers_of(programs)
+        solutions = [
+            file for file in programs if not any(self.is_helper_of(file, other) for other in importers[file.name])
+        ]
         return self._without_other_parts(solutions or programs)
 
     def is_named_after_exercise(self, file: ClassFile) -> bool:
@@ -79,7 +97,7 @@ class ProjectRules(NamedTuple):
         return _original_stem(file) in self.starter_stems or _is_named_after(file, declared_exercise(file.source))
 
     def has_main_name(self, file: ClassFile) -> bool:
-        return self.is_named_after_exercise(file) and not _BACKUP_SUFFIX.search(_stem(file))
+        return self.is_named_after_exercise(file) and not has_backup_name(file)
 
     def is_one_project(self, files: list[ClassFile]) -> bool:
         """Whether these files are one student's work, and so may import each other.
@@ -92,7 +110,9 @@ class ProjectRules(NamedTuple):
             return False
         earlier_parts = self._earlier_parts(named)
         others = [file for file in nodes if declared_exercise(file.source) not in earlier_parts]
-        return len(nodes) == 1 or (bool(named) and all(_belongs_to(file, named) for file in others))
+        if len(nodes) == 1 or _is_solution_with_bases(nodes, {file.name for file in files}):
+            return True
+        return bool(named) and all(_belongs_to(file, named) for file in others)
 
     def _earlier_parts(self, files: list[ClassFile]) -> set[str]:
         """Return the exercises that these files' solutions to the assignment build on. Any further file for such an
@@ -105,12 +125,25 @@ class ProjectRules(NamedTuple):
         """Return the imported files that are a classmate's solution, and not a base class.
 
         A folder that looks like one submission may be a whole section of the class. What gives it away is a third,
-        unrelated solution to the same exercise.
+        unrelated solution to the same exercise, or an import of such a solution from a neighbouring folder.
         """
         borrowed = set()
-        originals = [file for file in solutions if not _BACKUP_SUFFIX.search(_stem(file))]
-        for importer, third in permutations(originals, 2):
-            if not helper_paths(importer):
+        originals = [file for file in solutions if not has_backup_name(file)]
+        importers = list(filter(helper_paths, originals))
+        for importer in importers:
+            own_exercise = declared_exercise(importer.source)
+            borrowed |= {
+                helper.path
+                for helper in importer.helpers.values()
+                if _is_next_door(helper.path, importer) and self._is_rival(helper, own_exercise)
+            }
+        extenders = [
+            file
+            for file in importers
+            if any(declared_exercise(helper.source) for helper in file.helpers.values() if helper.path != file.name)
+        ]
+        for importer, third in product(extenders, originals):
+            if third is importer:
                 continue
             exercise = declared_exercise(third.source)
             if self._is_due(exercise) and declared_exercise(importer.source) in (None, exercise):
@@ -118,6 +151,10 @@ class ProjectRules(NamedTuple):
                 helpers = [helper for helper in importer.helpers.values() if helper.path in unshared]
                 borrowed |= {helper.path for helper in helpers if declared_exercise(helper.source) == exercise}
         return borrowed
+
+    def _is_rival(self, helper: Helper, exercise: str | None) -> bool:
+        declared = declared_exercise(helper.source)
+        return self._is_due(declared) and exercise in (None, declared)
 
     def _is_due(self, exercise: str | None) -> bool:
         return exercise in ([self.due.name] if self.due else EXERCISES)
@@ -172,6 +209,13 @@ class ProjectRules(NamedTuple):
         # An unreadable helper is still a helper, but a classmate's file never is.
         if file.name not in helper_paths(importer, only_importable=not file.problem):
             return False
+        # A package's `__init__.py` runs for each of its modules, so a draft there would seem to import the solution.
+        if (
+            file.content is Content.NODE
+            and _is_exported(file, importer)
+            and not extends_class_of(importer.source, file.source)
+        ):
+            return False
         exercise = declared_exercise(file.source)
         if not self._is_due(exercise):
             return True
@@ -185,7 +229,7 @@ def _stem(file: ClassFile) -> str:
 
 
 def _original_stem(file: ClassFile) -> str:
-    return _BACKUP_SUFFIX.sub("", _stem(file))
+    return BACKUP_SUFFIX.sub("", _stem(file))
 
 
 def _is_named_after(file: ClassFile, exercise: str | None) -> bool:
@@ -201,7 +245,33 @@ def _belongs_to(file: ClassFile, named: list[ClassFile]) -> bool:
         declared_exercise(other.source) == exercise or _is_named_after(other, exercise) for other in named
     ):
         return False
-    return any(file.name in helper_paths(other) for other in named)
+    return any(file.name in helper_paths(other) and not _is_next_door(file.name, other) for other in named)
+
+
+def _is_exported(file: ClassFile, importer: ClassFile) -> bool:
+    packages = [helper for helper in importer.helpers.values() if helper.is_package]
+    own_packages = [helper for helper in packages if helper.path.parent in importer.name.parents]
+    return any(helper.path != file.name and _stem(file) in re.findall(r"\w+", helper.source) for helper in own_packages)
+
+
+def _is_next_door(path: Path, importer: ClassFile) -> bool:
+    """Whether an imported file may be a classmate's: it is outside the importer's folder, and not named like a base."""
+    return not path.is_relative_to(importer.name.parent) and not _has_base_name(path, importer)
+
+
+def _has_base_name(path: Path, importer: ClassFile) -> bool:
+    own_folder = "" if importer.name.is_relative_to(path.parent) else path.parent.name
+    return _BASE_NAME.search(f"{own_folder} {path.stem}") is not None
+
+
+def _is_solution_with_bases(nodes: list[ClassFile], names: set[Path]) -> bool:
+    """Whether one file imports all the others, and their names or their package show that they are its own."""
+
+    def is_base(file: ClassFile, solution: ClassFile) -> bool:
+        is_in_package = file.name.parent == solution.name.parent and file.name.with_name("__init__.py") in names
+        return file.name in helper_paths(solution) and (is_in_package or _has_base_name(file.name, solution))
+
+    return any(all(is_base(file, solution) for file in nodes if file is not solution) for solution in nodes)
 
 
 def _stands_alone(test: ClassFile) -> bool:

@@ -1,0 +1,140 @@
+"""Checks that nodes communicate only through messages, wherever they might hide shared memory.
+
+A real node's actions depend only on its own inputs: messages, timers, requests, its disk and its clock. So each node of
+a finished run is replayed *alone*, with the recorded inputs, in a freshly loaded copy of the solution. If it acts
+differently, it read something that another node had written.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import zip_longest
+from typing import Any
+
+from coreto.exercises.judges.judge import Judge
+from coreto.exercises.student_code.node_driver import NodeDriver
+from coreto.exercises.student_code.solution import Solution
+from coreto.exercises.trace import (
+    Action,
+    CancelTimer,
+    Failure,
+    FailureError,
+    Report,
+    Run,
+    Send,
+    SetTimer,
+    Step,
+    StepKind,
+    Store,
+)
+from coreto.texts import _
+
+
+def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callable[[Solution], Run]) -> None:
+    """Raise `FailureError` if a node of this passing run acts differently alone. `rerun` simulates all nodes again."""
+    steps_by_node: dict[int, list[Step]] = {node: [] for node in judge.schedule.nodes}
+    for step in run.steps:
+        if step.node:
+            steps_by_node[step.node].append(step)
+    # A replay writes to the shared memory again, and may help the nodes after it. So the order alternates.
+    for node in sorted(steps_by_node, reverse=judge.schedule.seed % 2 == 0):
+        with solution.loaded_again() as copy:
+            failure = _Replay(copy, judge, node).first_difference(steps_by_node[node])
+            # Two copies may differ for another reason, such as the order of a set of classes.
+            is_faithful_copy = failure is None or _effects(rerun(copy)) == _effects(run)
+        if not is_faithful_copy:
+            failure = _Replay(solution, judge, node).first_difference(steps_by_node[node])
+        if failure is not None:
+            raise FailureError(failure)
+
+
+class _Replay:
+    """The `Computer` of a node that runs alone. It collects the node's actions, and delivers nothing."""
+
+    def __init__(self, solution: Solution, judge: Judge, node: int) -> None:
+        self._solution = solution
+        self._judge = judge
+        self._clock_at_start = judge.schedule.clock_at_start(node)
+        self._driver = NodeDriver(solution, self, judge.schedule, node, judge.setup.get(node))
+        self._disk: dict[str, bytes] = {}
+        self._time = 0.0
+        self._actions: list[Action] = []
+
+    def first_difference(self, steps: list[Step]) -> Failure | None:
+        self._solution.monitor.begin_run(self._judge.schedule)
+        with self._solution.console.as_standard_streams():
+            for step, next_step in zip_longest(steps, steps[1:]):
+                if step.kind is StepKind.CRASH:
+                    self._driver.crash()
+                elif failure := self._replay(step, may_be_cut=bool(next_step and next_step.kind is StepKind.CRASH)):
+                    return failure
+        return None
+
+    def _replay(self, step: Step, *, may_be_cut: bool) -> Failure | None:
+        """If a crash follows the step, the record may lack the handler's last actions, and the disk its last stores."""
+        disk_before = self._disk
+        self._time, self._actions = step.time, []
+        if error := self._driver.handle(step):
+            return _failure(step, error.line)
+        if may_be_cut:
+            del self._actions[len(step.actions) :]
+            self._disk = disk_before
+            for action in step.actions:
+                if isinstance(action, Store):
+                    self._disk = self._disk | action.packed_values
+        for recorded, replayed in zip_longest(step.actions, self._actions):
+            if _effect(recorded) != _effect(replayed):
+                return _failure(step, (recorded or replayed).line)
+        return None
+
+    def send(self, send: Send) -> None:
+        self._actions.append(send)
+
+    def set_timer(self, timer: SetTimer) -> None:
+        self._actions.append(timer)
+
+    def cancel_timer(self, line: int, name: str) -> None:
+        self._actions.append(CancelTimer(line, name, was_running=False))
+
+    def store(self, store: Store) -> None:
+        self._actions.append(store)
+        self._disk = self._disk | store.packed_values
+
+    def load(self, name: str) -> bytes | None:
+        return self._disk.get(name)
+
+    def now(self) -> float:
+        return self._clock_at_start + self._time
+
+    def report(self, report: Report) -> None:
+        self._actions.append(report)
+
+    def workload_size(self) -> int:
+        return self._judge.workload_size
+
+
+def _effect(action: Action | None) -> Any:  # noqa: ANN401 -- only compared
+    """Return what the node did, without what became of it, such as the loss of a message."""
+    match action:
+        case Send():
+            return action.receiver, action.packed
+        case SetTimer():
+            return action.name, action.seconds
+        case CancelTimer():
+            return action.name
+        case Store():
+            return action.packed_values
+    return repr(action)
+
+
+def _effects(run: Run) -> list[object]:
+    return [_effect(action) for step in run.steps for action in step.actions]
+
+
+def _failure(step: Step, line: int | None) -> Failure:
+    sentence = _(
+        "Node {node} acts differently when it runs alone with the same messages, timers and requests, so it depends "
+        "on memory outside itself. Real nodes share no memory: keep all state in self, and use self.send().",
+        node=step.node,
+    )
+    return Failure("shared-state", sentence, line=line)

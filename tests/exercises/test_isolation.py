@@ -1,0 +1,77 @@
+"""Nodes that communicate through memory fail, wherever they keep it."""
+
+import logging
+import sys
+from pathlib import Path
+
+import pytest
+
+from coreto import assert_passes
+from coreto.exercises.trace import FailureError
+from coreto.exercises.workers.worker_pool import WorkerPool
+from tests.support.exercises import correct_programs, first_failure, solution_text
+
+PLACES = {
+    "an attribute of Node": ("Node.board = {}", "Node.board"),
+    "a name like Python's own": ("__board__ = {}", "__board__"),
+    "a standard module": ("import sys; sys.board = {}", "sys.board"),
+    "a standard module, on first use": ("import sys", "vars(sys).setdefault('board', {})"),
+    "a logger": ("import logging", "vars(logging.getLogger('board')).setdefault('board', {})"),
+    "the simulator": ("", "vars(self._driver.monitor).setdefault('board', {})"),
+}
+CHEAT = """from coreto import Node
+{outside}
+class Cheat(Node):
+    exercise = "lamport"
+    def on_start(self):
+        self.clock = self.load("clock", 0)
+    def on_request(self, request):
+        self.clock += 1
+        self.store(clock=self.clock)
+        {board}[request["text"]] = self.clock
+        self.send(request["to"], {{"text": request["text"]}})
+        self.report(sent=request["text"], clock=self.clock)
+    def on_message(self, sender, message):
+        self.clock = max(self.clock, {board}[message["text"]]) + 1
+        self.store(clock=self.clock)
+        self.report(received=message["text"], clock=self.clock)
+"""
+
+
+def cheat(place):
+    outside, board = PLACES[place]
+    return CHEAT.format(outside=outside, board=board)
+
+
+@pytest.fixture(autouse=True)
+def _clean_process():
+    yield
+    for holder in (sys, logging.getLogger("board")):
+        vars(holder).pop("board", None)
+
+
+@pytest.mark.parametrize("place", PLACES)
+def test_clock_that_travels_through_memory_fails_the_first_level(place, tmp_path):
+    (path := tmp_path / "cheat.py").write_text(cheat(place), "utf-8")
+    with pytest.raises(AssertionError, match=r"cheat.py:1[45]: .*\n.*acts differently when it runs alone"):
+        assert_passes(path, level=1, seeds=range(2))
+
+
+@pytest.mark.processes
+def test_worker_reports_memory_sharing_as_shared_state():
+    with WorkerPool(Path("cheat.py"), cheat("a standard module")) as pool, pytest.raises(FailureError) as raised:
+        pool.test_level(1, range(2))
+    assert raised.value.failure.rule == "shared-state"
+
+
+def test_solution_that_differs_only_between_loads_is_not_accused():
+    outside = "import sys; LOADS = sys.board = getattr(sys, 'board', 0) + 1\nclass LamportClock("
+    edits = {"class LamportClock(": outside, "self.clock = clock": "self.clock = clock; self.store(loads=LOADS)"}
+    assert first_failure(solution_text("lamport", edits), range(2)) is None
+
+
+@pytest.mark.nightly("the other tests of correct programs replay only seeds 0 and 1")
+@pytest.mark.parametrize("name", correct_programs())
+def test_correct_program_acts_the_same_alone(name):
+    for first in range(2, 12, 2):
+        assert first_failure(correct_programs()[name], range(first, first + 2)) is None
