@@ -12,7 +12,7 @@ the models follow libzmq there.
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
 from typing import AnyStr
 
@@ -32,6 +32,17 @@ UNKNOWN = "unknown"
 def matches(subscription: AnyStr, first_frame: AnyStr) -> bool:
     """Whether a subscription brings a publication."""
     return first_frame.startswith(subscription)
+
+
+def name_in_topic(topic: str, names: Container[str]) -> str:
+    """Return the channel or user that a topic stands for, or else the topic itself.
+
+    Subscriptions match by prefix, so some programs end each topic with a terminator: `sala1|` doesn't match `sala10|`.
+    """
+    name = topic
+    while name not in names and name and not name[-1].isalnum():
+        name = name[:-1]
+    return name if name in names else topic
 
 
 class SocketModel:

@@ -79,9 +79,10 @@ def test_silent_container_is_counted_and_is_a_question_if_it_may_be_a_bot(name, 
                     yield 0.5
                 yield from super().life()
 
-    verdict = verdicts_of(planted(Stranded, 1))["P5"]
-    assert verdict.result == result
-    assert f"{name} (1)" in verdict.cause
+    verdicts = verdicts_of(planted(Stranded, 1))
+    assert f"{name} (1)" in verdicts["P5"].cause
+    asked_under = verdicts["P5"].needs or ["P5"]
+    assert [verdicts[rule].result for rule in asked_under] == [result]
 
 
 def test_server_that_never_connects_is_a_question():
@@ -92,8 +93,9 @@ def test_server_that_never_connects_is_a_question():
                     super().start(name)
 
     verdicts = verdicts_of(planted(Stranded, 1)._replace(servers=3))
-    assert [verdicts[rule].result for rule in ("P4", "P5", "P11")] == ["no verdict", "ok", "no verdict"]
+    assert [verdicts[rule].result for rule in ("P4", "P5", "P11")] == ["no verdict", "ok", "not reached"]
     assert "server-3 (1)" in verdicts["P4"].cause
+    assert verdicts["P11"].needs == ("P4",)
 
 
 @pytest.mark.parametrize(("disguises", "own_files"), [(["OneFolder"], "no verdict"), ([], "ok")])

@@ -12,6 +12,7 @@ from coreto.tools.check.reports.pages import group_page
 from coreto.tools.check.system.report import judge
 from coreto.tools.check.system.step_actions import SECONDS_MAX
 from tests.tools.check.system.simulation import not_ok, recorded, small_edition
+from tests.tools.check.system.verdicts import cut_short
 
 OLD = {"edition": "2025", "servers": 3}
 further = pytest.mark.nightly(
@@ -215,8 +216,9 @@ def test_record_is_judged_again_for_an_earlier_part_but_not_for_a_later_one():
 
 
 def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
-    record = msgspec.structs.replace(recorded("no-heartbeat", part=3), is_cut_short=True)
-    assert judge(record).results()["P26"] == "no verdict"
+    record = recorded("no-heartbeat", part=3)
+    assert judge(record).results()["P26"] == "wrong"
+    assert judge(cut_short(record, 0.05)).results()["P26"] in ("no verdict", "not reached")
 
 
 def test_system_of_the_other_edition_gets_a_hint():

@@ -52,6 +52,15 @@ class Format(ABC):
     def _replace(self, body: bytes, path: Path, value: object) -> bytes: ...
 
 
+class MapEntries(list[Any]):
+    """A Protobuf map. It is shown as on the wire, as a list of `key` and `value`, but a path leads through its keys."""
+
+    def items(self) -> list[tuple[str, object]]:
+        """Return each entry's key and value. An entry that could not be decoded has an empty key."""
+        entries = (entry if isinstance(entry, dict) else {"value": entry} for entry in self)
+        return [(str(entry.get("key", "")), entry.get("value", "")) for entry in entries]
+
+
 def step_matches(key: object, step: str | int) -> bool:
     """Whether a step of a path names this key of a map."""
     return str(step) == str(key) or (isinstance(key, bytes) and str(step) == key.decode("utf-8", "replace"))

@@ -12,7 +12,7 @@ from struct import error as StructError  # noqa: N812 -- it is a class
 from struct import pack, unpack
 from typing import Any
 
-from coreto.tools.capture.formats.base import NO, POSSIBLE, Format, Path
+from coreto.tools.capture.formats.base import NO, POSSIBLE, Format, MapEntries, Path
 from coreto.tools.capture.formats.schema import MAP_ENTRY, Field, Schema
 from coreto.tools.capture.formats.text import as_printable
 from coreto.wire.codec import UndecodableError
@@ -108,7 +108,8 @@ class Protobuf(Format):
     def _replace_in(self, raw: bytes, types: list[str], path: list[str], value: object) -> bytes:
         """Return the message `raw`, which has one of `types`, with `value` at `path`.
 
-        A step is a field's name or number. After a repeated field, the next step is a position in it.
+        A step is a field's name or number. After a repeated field, the next step is a position in it, and after a map
+        it is a key.
         """
         fields = _split_fields(raw)
         step, *rest = path
@@ -124,6 +125,10 @@ class Protobuf(Format):
         if not indexes and not rest and not field.repeated and 0 < number <= _NUMBER_MAX:
             indexes = [len(fields)]
             fields.append((number, _wire_type_for(field, value), b""))
+        if field.type.endswith(MAP_ENTRY) and rest:  # on the wire, a map is a list of entries
+            entries = self._decode_with_names([fields[index] for index in indexes], [scope], 0)[step]
+            positions = {key: position for position, (key, _value) in enumerate(entries.items())}  # the last one counts
+            rest = [str(positions[rest[0]]), "value", *rest[1:]]
         is_list = field.repeated or (len(indexes) > 1 and not definitions)
         index = indexes[int(rest.pop(0))] if is_list else indexes[-1]
         _number, wire_type, old = fields[index]
@@ -204,7 +209,8 @@ class Protobuf(Format):
             field = next(iter(definitions))
             values = self._decode_values(field, types[0], wire_type, value, depth) if len(definitions) == 1 else None
             values = [_guess_value(wire_type, value, depth)] if values is None else values
-            if field.repeated and len(definitions) == 1 and isinstance(decoded.setdefault(field.name, []), list):
+            empty = MapEntries() if field.type.endswith(MAP_ENTRY) else []
+            if field.repeated and len(definitions) == 1 and isinstance(decoded.setdefault(field.name, empty), list):
                 decoded[field.name] += values
             elif values:
                 decoded[field.name] = values[-1]

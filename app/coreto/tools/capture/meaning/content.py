@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
+from coreto.tools.capture.formats.base import MapEntries
 from coreto.tools.capture.formats.payloads import FORMATS, TIME_MIN, Payload
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.message import WireMessage
@@ -244,7 +245,7 @@ def _collect_leaves(value: object, path: Path, is_listed: bool, leaves: list[Lea
         return
     if not isinstance(value, dict | list | tuple) or not value or len(path) >= DEPTH_MAX:
         leaves.append(Leaf(path, value, is_listed))
-    elif isinstance(value, dict):
+    elif isinstance(value, dict | MapEntries):
         for key, inner in value.items():
             name = key.decode("utf-8", "replace") if type(key) is bytes else str(key)
             _collect_leaves(inner, (*path, name), is_listed, leaves)

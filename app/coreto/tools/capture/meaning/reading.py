@@ -22,6 +22,7 @@ from statistics import median_low
 from typing import NamedTuple
 
 from coreto.tools.capture.corrections import Act, Corrections, key_of
+from coreto.tools.capture.delivery import name_in_topic
 from coreto.tools.capture.formats.payloads import first_word
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.chat import ClientProtocol
@@ -320,9 +321,7 @@ class Meaning:
     def act(self, wire: WireMessage) -> Act:
         """Return what a message is for, or an empty string if that is not known."""
         classification = self._classify(wire)
-        if classification.shape.lane == "post" and (
-            wire.topic in self._client_protocol.channels or wire.topic in self._client_protocol.users
-        ):
+        if classification.shape.lane == "post" and self._chat_name_in(wire.topic):
             return "post"
         if (
             classification.form.reason != "corrected"
@@ -331,6 +330,13 @@ class Meaning:
         ):
             return "copy"
         return classification.form.act
+
+    def _chat_name_in(self, topic: str) -> str:
+        """Return the known channel or user that a topic stands for, or an empty string."""
+        for names in (self._client_protocol.channels, self._client_protocol.users):
+            if (name := name_in_topic(topic, names)) in names:
+                return name
+        return ""
 
     def reason(self, wire: WireMessage) -> str:
         return self._classify(wire).form.reason
@@ -373,7 +379,9 @@ class Meaning:
 
     def channel(self, wire: WireMessage) -> str:
         """Return the channel of a request, or the recipient of a direct message."""
-        return wire.topic if wire.pattern == "publication" else _text_at(wire, self.form(wire).channel)
+        if wire.pattern == "publication":
+            return self._chat_name_in(wire.topic) or wire.topic
+        return _text_at(wire, self.form(wire).channel)
 
     def text(self, wire: WireMessage) -> str:
         """Return the text of a request to publish."""

@@ -189,7 +189,9 @@ class Facts(ClientFacts):
             if hop.receiver in servers
         ]
         publications = [
-            message for message in self.publications if message.sender in servers and message.wire.topic not in channels
+            message
+            for message in self.publications
+            if message.sender in servers and self.channel_of(message) not in channels
         ]
         return sorted((*direct_messages, *publications), key=lambda message: message.number)
 

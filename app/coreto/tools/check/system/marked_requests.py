@@ -69,6 +69,31 @@ def repeated_request(request: Message, number: int, now: float, changes: Mapping
     return frames
 
 
+def name_changes(request: Message, old_name: str, new_name: str) -> dict[Path, object] | None:
+    """Return the changes that replace a name everywhere in a request, or None if the old name would remain somewhere.
+
+    The server might read the name from any field. If it read the old one, the checker would blame it for not storing
+    the new one.
+    """
+    changes: dict[Path, object] = {leaf.path: new_name for leaf in request.content.names if leaf.value == old_name}
+    parts = request.wire.parts
+    frames = repeated_request(request, 0, request.time, changes)[-len(parts) :]
+    values = [
+        fields_of(Payload(part.format, part.codec.decode(frame)))
+        for part, frame in zip(parts, frames, strict=True)
+        if part.codec
+    ]
+    return changes if _contains(values, new_name) and not _contains(values, old_name) else None
+
+
+def _contains(value: object, name: str) -> bool:
+    if isinstance(value, dict):
+        return _contains(list(value.values()), name)
+    if isinstance(value, list | tuple):
+        return any(_contains(item, name) for item in value)
+    return value in (name, name.encode("utf-8", "replace"))
+
+
 def _with_field_replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
     """Return a frame with one value replaced. `part` is that frame, decoded."""
     if part.codec is None:

@@ -86,7 +86,7 @@ def _deliveries_by_call(facts: Facts, name: str) -> dict[ClientCall, Message]:
         if message.receiver == name and (message.wire.topic in topics or "" in topics):
             for mark in marks_in(message):
                 call = calls_by_mark.get(mark)
-                if call and call.channel == message.wire.topic:
+                if call and call.channel == facts.channel_of(message):
                     deliveries[call] = message
     return deliveries
 

@@ -277,5 +277,8 @@ def _remarks(facts: Facts) -> Iterator[str]:
     if len(facts.kill_outages) > 1:
         yield _("No coordinator was active after startup. The checker restarted servers to trigger an election.")
     if facts.record.is_cut_short:
-        yield _("The system produced so much traffic that recording stopped early.")
+        yield _(
+            "The system produced so much traffic that recording stopped after {seconds} s. The rest is not judged.",
+            seconds=max(0, round(facts.recorded_until - facts.start_time)),
+        )
     yield from facts.summary.problems

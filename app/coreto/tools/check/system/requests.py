@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from coreto.tools.capture.corrections import Act as Purpose
 from coreto.tools.capture.corrections import Outcome
-from coreto.tools.capture.delivery import matches
+from coreto.tools.capture.delivery import matches, name_in_topic
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.replies import error_in_text
 from coreto.tools.capture.meaning.words import says
@@ -347,7 +347,11 @@ class ClientFacts(Timeline):
     def posts(self) -> list[Message]:
         """The publications on the topics of channels."""
         channels = {call.channel for call in self.calls_for("publish")} - {""}
-        return [message for message in self.publications if message.wire.topic in channels]
+        return [message for message in self.publications if name_in_topic(message.wire.topic, channels) in channels]
+
+    def channel_of(self, message: Message) -> str:
+        """Return the topic of a publication or subscription. If it is a channel's, leave out any terminator."""
+        return name_in_topic(message.wire.topic, self.channels)
 
     def subscribed_since(self, server: str, topic: str = "") -> float:
         """Return when a subscription to a topic first reached a server. Only from then on can the capture show its

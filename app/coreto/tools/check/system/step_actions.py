@@ -202,9 +202,8 @@ class CheckClient:
         """For each bot, yield a template call and a channel that the bot subscribes to. Prefer a call from another
         client, because a bot need not print its own messages."""
         for bot in self._facts.bots:
-            topics = (
-                subscription.wire.topic for subscription in self._facts.subscriptions if subscription.sender == bot
-            )
+            subscriptions = (message for message in self._facts.subscriptions if message.sender == bot)
+            topics = map(self._facts.channel_of, subscriptions)
             if topic := next((topic for topic in topics if topic in self._facts.channels), ""):
                 yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
 
@@ -219,12 +218,11 @@ class CheckClient:
         return self._send(call.request, changes)
 
     def _repeat_with_name(self, call: ClientCall) -> bool:
-        """Replay a login or channel creation with a unique test name."""
+        """Replay a login or channel creation with a unique test name. Send nothing if the name can't be replaced."""
         old_name = call.user or call.channel
         new_name = marked_requests.marked_name(self._sent_count + 1, old_name)
-        return self._send(
-            call.request, {leaf.path: new_name for leaf in call.request.content.names if leaf.value == old_name}
-        )
+        changes = marked_requests.name_changes(call.request, old_name, new_name)
+        return changes is not None and self._send(call.request, changes)
 
     def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
         """Send a copy of `model` with these changes and a new clock value; return whether a reply came."""

@@ -11,6 +11,7 @@ import msgspec
 
 from coreto.texts import _
 from coreto.tools.check.system.requests import ClientFacts
+from coreto.tools.check.system.timeline import RESTART_SECONDS
 from coreto.wire.names import printable
 
 SILENT_SECONDS = 20.0
@@ -42,7 +43,7 @@ def stops_in(facts: ClientFacts) -> tuple[UnplannedStop, ...]:
             lines = tuple(printable(line, LINE_MAX) for line in facts.last_output(name, time, LINES_SHOWN))
             if any(stop.lines == lines for stop in stops_by_name.values()):
                 lines = ()
-            description = f"{text} {_nearby_fault(facts, time)}".strip()
+            description = f"{text} {_nearby_fault(facts, name, time)}".strip()
             stops_by_name[name] = UnplannedStop(round(time - facts.start_time, 1), name, description, lines)
     return tuple(stops_by_name.values())[:STOPS_MAX]
 
@@ -51,26 +52,31 @@ def _exits_and_silences(facts: ClientFacts) -> Iterator[tuple[float, str, str]]:
     """Yield the time, the container and a description of each exit, and of each bot that went silent."""
     # From the checker's first "stop" on, servers are down on purpose, so later silence says nothing about the project.
     end = min((action.time for action in facts.record.actions if action.kind == "stop"), default=facts.now)
-    exits = [entry for entry in facts.exits if entry.time < end]
+    exits = [entry for entry in facts.exits if entry.time < end and not entry.number]
+    exits += [crash.exit for crash in facts.all_crashes]
     for entry in exits:
         yield entry.time, entry.name, _("{name} exited with status {status}.", name=entry.name, status=entry.number)
-    # Silence proves nothing if the recording ended early, or some traffic could not be read. The code "other" counts
-    # connections that are not ZeroMQ, and so hide no request.
-    if facts.record.is_cut_short or any(count for code, count in facts.summary.unread.items() if code != "other"):
+    # Silence proves nothing if some traffic could not be read. The code "other" counts connections that are not ZeroMQ,
+    # and so hide no request.
+    if any(count for code, count in facts.summary.unread.items() if code != "other"):
         return
     for name, calls in facts.bots.items():
         last_call = calls[-1]
-        if end - last_call.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
+        if min(end, facts.now) - last_call.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
             if last_call.reply is None:
                 yield last_call.time, name, _("{name} got no reply to a request and never sent another.", name=name)
             else:
                 yield last_call.time, name, _("{name} stopped sending requests but kept running.", name=name)
 
 
-def _nearby_fault(facts: ClientFacts, time: float) -> str:
+def _nearby_fault(facts: ClientFacts, name: str, time: float) -> str:
     """Return a sentence about the fault that the checker injected near this time, if any. The time may also lie just
     before the fault: a bot's last request may have been in flight when the server was killed."""
     for action in reversed(facts.record.actions):
+        if (action.kind, action.name) == ("restart", name) and 0 <= time - action.time < RESTART_SECONDS:
+            return _("The checker had just restarted it.")
+        if (action.kind, action.name) == ("stop", "") and action.time <= time:
+            return _("The checker had stopped all servers.")
         if action.kind == "kill" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:
             return _("The checker had just killed {name}.", name=action.name)
         if action.kind == "cut" and -BEFORE_KILL_SECONDS <= time - action.time <= AFTER_KILL_SECONDS:

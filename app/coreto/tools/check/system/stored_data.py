@@ -22,7 +22,7 @@ def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float 
     """Return the file scans in a time range, for one server or all. Scans after the final restart of all servers are
     included only if the range starts at or after that restart."""
     if since < facts.rerun_time:
-        until = min(until, facts.rerun_time)
+        until = min(until, facts.rerun_time, facts.recorded_until)
     return [scan for scan in facts.record.disk_scans if server in ("", scan.server) and since <= scan.time < until]
 
 

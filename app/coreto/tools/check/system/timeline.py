@@ -31,6 +31,10 @@ NEVER = float("inf")
 CAUSE_SECONDS = 5.0
 """If a program exits this soon after a checker request without answering it, assume that the request crashed it."""
 
+RESTART_SECONDS = 15.0
+"""A program that exits this soon after the checker has restarted it has failed to start."""
+REPLY_MARGIN_SECONDS = 2.0
+"""The last moments of a full recording are not judged, because their requests' effects are missing."""
 _REPLICA_NUMBER = re.compile(r"[-_]?\d+$")
 
 _Timed = TypeVar("_Timed", Message, TapInput, SystemAction)
@@ -60,6 +64,27 @@ class Outage(NamedTuple):
         return self.until - self.since
 
 
+class Crash(NamedTuple):
+    """An exit with an error status, at any time in the run."""
+
+    exit: TapInput
+    after: SystemAction | None
+    """The checker's restart of this container if that was just before, or else its latest fault, if any."""
+    is_provoked: bool
+    """Whether the checker may be the cause: by one of its requests, or by stopping all servers."""
+
+    @property
+    def is_at_restart(self) -> bool:
+        return self.after is not None and self.after.kind == "restart"
+
+
+def _recorded_until(recording: Recording) -> float:
+    if not recording.record.is_cut_short:
+        return NEVER
+    last_message_time = max((message.time for message in recording.traffic.messages[-1:]), default=0.0)
+    return last_message_time - REPLY_MARGIN_SECONDS
+
+
 class Timeline:
     """A snapshot of a recording, which may still be running."""
 
@@ -70,7 +95,9 @@ class Timeline:
         self.record = recording.record
         self.corrections = recording.corrections
         self.edition = edition
-        actions = list(self.record.actions)
+        self.recorded_until = _recorded_until(recording)
+        """When the capture reached its size limit, or `NEVER`. Nothing may be concluded from the silence after that."""
+        actions = [action for action in self.record.actions if action.time <= self.recorded_until]
         stop_time = next((action.time for action in actions if action.kind == "stop" and not action.name), NEVER)
         self.reruns = [
             Outage(action.name, stop_time, stop_time, action.time, NEVER)
@@ -79,9 +106,9 @@ class Timeline:
         ]
         """One outage for each server in the rerun, the step that stops all servers and starts them again."""
         self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
-        self.end = stop_time
+        self.end = min(stop_time, self.recorded_until)
         """Later traffic is not judged: requests that queue while all servers are stopped are the checker's doing."""
-        self.now = min(recording.now, self.rerun_time)
+        self.now = min(recording.now, self.rerun_time, self.recorded_until)
         self.log_line_count = recording.log_line_count
         self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
         self.meaning = recording.tap.meaning.snapshot()
@@ -207,6 +234,30 @@ class Timeline:
         ]
 
     @cached_property
+    def all_crashes(self) -> list[Crash]:
+        """Every error exit, also during faults and after `end`. Exits are recorded even when the capture is full."""
+        senders = {message.sender for message in self.direct_messages}
+        idle_terminals = self.interactive_containers - senders
+        return [
+            self._explain_crash(entry)
+            for entry in self._recording.events
+            if entry.kind == "exited" and entry.number and entry.name not in idle_terminals
+        ]
+
+    def _explain_crash(self, entry: TapInput) -> Crash:
+        earlier_actions = [action for action in self.record.actions if action.time <= entry.time]
+        restarts = [
+            action
+            for action in earlier_actions
+            if (action.kind, action.name) == ("restart", entry.name) and entry.time - action.time < RESTART_SECONDS
+        ]
+        faults = [action for action in earlier_actions if action.kind in ("kill", "cut", "stop")]
+        # After `end`, either all servers are stopped, or the capture is full and can't rule out a checker request.
+        is_after_end = entry.time > self.end and not restarts
+        is_provoked = is_after_end or bool(self.fatal_request(entry))
+        return Crash(entry, next(reversed(restarts or faults), None), is_provoked)
+
+    @cached_property
     def crashed_containers(self) -> set[str]:
         """The containers that crashed, and were not started again."""
         return {entry.name for entry in self.crashes} & self.exited_containers
@@ -233,9 +284,9 @@ class Timeline:
         that point."""
         lines = [entry.text for entry in self.log(name, until + 1)]
         has_crashed = any(
-            entry.time == until or (name in self.exited_containers and entry.time <= until)
-            for entry in self.exits
-            if entry.name == name and entry.number
+            crash.exit.time == until or (name in self.exited_containers and crash.exit.time <= until)
+            for crash in self.all_crashes
+            if crash.exit.name == name
         )
         return with_error(lines, count) if has_crashed else lines[-count:]
 

@@ -173,7 +173,7 @@ def _fails_to_publish(facts: Facts, server: str, purpose: str) -> Conclusion | N
 
 
 def _is_in_another_channel(facts: Facts, call: ClientCall) -> bool:
-    return bool(call.mark) and any(post.wire.topic in facts.channels for post in facts.publications_of(call))
+    return bool(call.mark) and any(facts.channel_of(post) in facts.channels for post in facts.publications_of(call))
 
 
 def delivers_directly(facts: Facts) -> Conclusion:
@@ -289,7 +289,7 @@ def creates_channels(facts: Facts) -> Conclusion:
     if failure := worst(_creates_nothing(facts, name, channels_min) for name in facts.bots):
         return failure
     known_channels = {
-        name.lower().lstrip("#") for name in (*facts.listed_channels, *(post.wire.topic for post in facts.posts))
+        name.lower().lstrip("#") for name in (*facts.listed_channels, *map(facts.channel_of, facts.posts))
     }
     for name in facts.bots:
         for call in facts.calls_of_bot(name, "create"):

@@ -137,6 +137,8 @@ def stores_names(facts: Facts) -> Conclusion:
 
     The helpers `_files_with_*` return the files that have the names, or else a `Conclusion` that says why none do.
     """
+    if failure := worst(_crashes_at_every_restart(facts, server) for server in facts.servers):
+        return failure
     forgotten = worst([_forgets_on_restart(facts, "login"), _forgets_on_restart(facts, "create")])
     reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads_channels(facts, rerun))]
     results = [_files_with_names(facts, "login"), _files_with_channels(facts, reloads)]
@@ -156,6 +158,27 @@ def stores_names(facts: Facts) -> Conclusion:
     return conclusion._replace(sentence=f"{conclusion.sentence} {coverage}", cases=cases).skipping(
         _preexisting_channels(facts),
         Skipped(_("files whose data may have come with the project"), len(unmarked_paths - changed_files(facts))),
+    )
+
+
+def _crashes_at_every_restart(facts: Facts, server: str) -> Conclusion | None:
+    """Detect a server that started the first time, but never again with its files. If the checker's kill has left a
+    file half written, the server is only fragile, which P1 reports."""
+    restarts = {action for action in facts.record.actions if (action.kind, action.name) == ("restart", server)}
+    crashes = [crash for crash in facts.all_crashes if crash.exit.name == server and crash.is_at_restart]
+    if not crashes or {crash.after for crash in crashes} != restarts or any(crash.is_provoked for crash in crashes):
+        return None
+    first = crashes[0].exit
+    # A restart policy may have brought it back.
+    has_recovered = facts.answered_calls(server, first.time) or facts.has_answered_after_rerun(server)
+    files = [file for scan in disk_scans(facts, server) for file in scan.files]
+    if has_recovered or first.time > facts.recorded_until or not files or any(file.is_torn for file in files):
+        return None
+    return wrong(
+        _("{name} crashed every time it was restarted, so it never served its saved data.", name=server),
+        lines=last_lines(facts, server, first.time),
+        time=first.time,
+        fix=_("start the server twice without deleting its files, and read the error"),
     )
 
 

@@ -11,7 +11,7 @@ The checker infers what a group's messages mean, and can get it wrong. When in d
 - Evidence is attached to each question (`_with_evidence`). A question explained by another rule's failure becomes "not
   reached", so that a single cause, such as a crash, is reported once (`_with_first_causes`).
 - Each result reports the cases that its rule skipped (`_with_coverage`). If they could change the verdict, a passing
-  result becomes a question (`_unless_skipped`).
+  result becomes a question (`_unless_skipped`), which is asked only once (`_without_repeated_questions`).
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def conclusions(
         if conclusion.result == "no verdict" and not facts.servers:  # the checker ran none of its steps
             conclusion = conclusion._replace(needs=["P1"])
         conclusion_by_rule[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
-    return _with_first_causes(conclusion_by_rule, facts)
+    return _with_first_causes(_without_repeated_questions(conclusion_by_rule), facts)
 
 
 def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
@@ -155,7 +155,9 @@ def _unless_skipped(conclusion: Conclusion) -> Conclusion:
     reason = _("The verdict depends on things the checker could not evaluate: {things}.", things=things)
     examples = [message for entry in decisive for message in entry.examples]
     others = [entry for entry in conclusion.skipped if not entry.could_change_verdict]
-    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others)
+    # With examples to read, the answer may differ from rule to rule.
+    blocked_by = "" if examples else things
+    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others, blocked_by=blocked_by)
 
 
 def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
@@ -178,7 +180,7 @@ def _resting_on_guess(rows: Sequence[MeaningRow], conclusion: Conclusion) -> Con
 def _unless_excused(conclusion: Conclusion, facts: Facts) -> Conclusion:
     """Change a `wrong` result to "no verdict" if the capture has gaps, or a checker request made a program stop
     responding."""
-    if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
+    if any(facts.summary.unread.get(code) for code in CAPTURE_GAPS):
         return _as_question(conclusion, _("But some of the traffic could not be read."))
     moment = max([conclusion.time or 0.0, *(message.time for message in conclusion.messages if message)])
     if (request := facts.harmful_request) and request.time < moment:
@@ -252,6 +254,19 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
     for name in concerned[:EXAMPLES_MAX]:
         lines += last_lines(facts, name, until - 1, 3) or [_("{name} printed nothing.", name=name)]
     return lines
+
+
+def _without_repeated_questions(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
+    """If the same skipped items leave several rules open, let the later rules depend on the first one."""
+    first_rules: dict[str, SystemRule] = {}
+    for rule, conclusion in conclusion_by_rule.items():
+        if not conclusion.blocked_by or conclusion.rows:
+            continue
+        first_rule = first_rules.setdefault(conclusion.blocked_by, rule)
+        if first_rule is not rule:
+            conclusion_by_rule[rule] = conclusion._replace(needs=[*conclusion.needs, first_rule.number])
+            conclusion_by_rule[first_rule] = conclusion_by_rule[first_rule]._replace(is_cause=True)
+    return conclusion_by_rule
 
 
 def _with_first_causes(conclusion_by_rule: dict[SystemRule, Conclusion], facts: Facts) -> dict[SystemRule, Conclusion]:

@@ -27,6 +27,8 @@ from coreto.tools.check.rules.system.every_message import (
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
     Conclusion,
+    Skipped,
+    fragile,
     last_lines,
     name_list,
     ok,
@@ -65,9 +67,30 @@ from one to the next."""
 
 
 def starts(facts: Facts) -> Conclusion:
-    """Check that no container crashes before the first fault, and that some client gets a reply."""
-    if facts.crashes:
-        return _describe_crashes(facts)
+    """Check that no container crashes, and that some client gets a reply. The result names every crash."""
+    conclusion = _describe_crashes(facts) if facts.crashes else _someone_is_served(facts)
+    later_crashes = [crash for crash in facts.all_crashes if crash.exit not in facts.crashes]
+    if not later_crashes:
+        return conclusion
+    own_crashes = [crash for crash in later_crashes if not crash.is_provoked]
+    if provoked_names := {crash.exit.name for crash in later_crashes if crash.is_provoked}:
+        what = _("crashes that the checker may have caused: {names}", names=name_list(provoked_names))
+        conclusion = conclusion.skipping(Skipped(what, len(later_crashes) - len(own_crashes)))
+    if not own_crashes:
+        return conclusion
+    sentence = _(
+        "These crashed after the checker injected a fault or restarted them: {names}.",
+        names=name_list(crash.exit.name for crash in own_crashes),
+    )
+    if conclusion.result != "ok":
+        return conclusion._replace(sentence=f"{conclusion.sentence} {sentence}")
+    first = own_crashes[0].exit
+    lines = last_lines(facts, first.name, first.time, CRASH_LINES)
+    fix = _("read the error, and make the program survive restarts and the failure of other programs")
+    return fragile(sentence, lines=lines, fix=fix)._replace(time=first.time, skipped=conclusion.skipped)
+
+
+def _someone_is_served(facts: Facts) -> Conclusion:
     if not any(call.reply for call in facts.calls):
         lines = [line for member in facts.record.members for line in last_lines(facts, member.name, facts.now, 2)]
         sentence = _("The containers started, but no client request got a reply.")

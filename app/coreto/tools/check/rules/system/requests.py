@@ -18,6 +18,7 @@ from coreto.tools.check.rules.system.rule import (
     differs,
     fragile,
     last_lines,
+    name_list,
     ok,
     ok_if_enough,
     question,
@@ -31,7 +32,11 @@ from coreto.tools.compose.plan import VISITOR
 
 def answers(facts: Facts) -> Conclusion:
     """Check that the servers answer the bots' requests, and that the replies reach the bots."""
-    if failure := worst(_leaves_unanswered(facts, server) for server in facts.servers) or _reply_never_arrives(facts):
+    failure = worst(_leaves_unanswered(facts, server) for server in facts.servers) or _reply_never_arrives(facts)
+    unserved = _unserved_bots(facts)
+    if failure and unserved:
+        return failure._replace(sentence=f"{failure.sentence} {unserved.sentence}")
+    if failure := failure or unserved:
         return failure
     counts = {server: len(facts.answered_calls(server)) for server in facts.servers}
     if not any(counts.values()):
@@ -78,6 +83,23 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
     if has_stopped or ignores_this_kind or len(ignored_bot_requests) >= max(CASES_MIN, len(answered) / 3):
         return wrong(sentence, first.request, lines=lines)
     return fragile(sentence, first.request, lines=lines) if len(ignored_bot_requests) >= CASES_MIN else None
+
+
+def _unserved_bots(facts: Facts) -> Conclusion | None:
+    """Detect bots that waited for long before any fault, and never got a reply although other bots did."""
+    until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
+    served = {name for name, calls in facts.bots.items() if any(call.reply for call in calls)}
+    unserved = {name: calls for name, calls in facts.bots.items() if name not in served and calls[0].time < until}
+    if not served or not unserved:
+        return None
+    sentence = _("These bots sent requests but never got a reply: {names}.", names=name_list(unserved))
+    first_request = unserved[min(unserved)][0].request
+    if facts.crashes:  # perhaps of their server, which P1 asks about
+        return question(sentence, first_request, needs="P1")
+    received = {served_call.call for served_calls in facts.served_calls.values() for served_call in served_calls}
+    if any(received.isdisjoint(calls) for calls in unserved.values()):
+        return wrong(sentence, first_request, fix=_("connect a running server to the address that each bot uses"))
+    return fragile(sentence, first_request)
 
 
 def _reply_never_arrives(facts: Facts) -> Conclusion | None:

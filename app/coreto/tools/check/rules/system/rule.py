@@ -66,6 +66,9 @@ class Conclusion(NamedTuple):
     skipped: Sequence[Skipped] = ()
     """Items skipped in this run, in addition to those that the rule never examines."""
 
+    blocked_by: str = ""
+    """For no verdict: the skipped items, if the rule would pass without them."""
+
     def skipping(self, *skipped: Skipped) -> Conclusion:
         """Return a copy with additional skipped entries, dropping those whose total is 0."""
         return self._replace(skipped=[*self.skipped, *(entry for entry in skipped if entry.total > 0)])

@@ -104,7 +104,7 @@ def _prints_incompletely(facts: Facts, printout: Printout) -> Conclusion | None:
             if line_marks & text_marks:
                 near_indexes.update(range(max(index - context_lines, 0), min(index + context_lines + 1, len(lines))))
         text = "\n".join(lines[index] for index in sorted(near_indexes))
-        if message.wire.topic.lstrip("#").lower() in text.lower():
+        if facts.channel_of(message).lstrip("#").lower() in text.lower():
             has_channel = True
             if len(_TIME.findall(text)) >= 2:
                 return None

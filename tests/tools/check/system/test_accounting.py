@@ -1,0 +1,120 @@
+"""The checker reports every crash and unserved bot, and concludes nothing from time that it didn't record."""
+
+import random
+
+import pytest
+
+from coreto.tools.check.reports.text_report import report_lines
+from coreto.tools.check.system.report import judge
+from tests.support.repetitions import repetitions
+from tests.tools.check.system.measure.seeds import case_of, named, planted, recording_of, report_of
+from tests.tools.check.system.verdicts import cut_short, verdicts_of
+
+TRACEBACK = "JSONDecodeError: Extra data"
+
+
+def crash(program):
+    program.print("Traceback (most recent call last):")
+    program.print(TRACEBACK)
+    program.world.exit(program.name, 1)
+
+
+class CannotLoad:
+    class Server:
+        def load(self):
+            if records := super().load():
+                self.world.later(self.name, 0, lambda: crash(self))
+            return records
+
+        def serve(self, request):
+            return None if self.world.time < self.started_at + 0.1 else super().serve(request)
+
+        def start(self):
+            self.started_at = self.world.time
+            super().start()
+
+
+class BotCrashesWithAServer:
+    class World:
+        def perform(self, what, name, others=()):
+            if what == "kill" and "bot-1" in self.running:
+                bot = self.running["bot-1"]
+                self.later(bot.name, 3, lambda: crash(bot))
+            return super().perform(what, name, others)
+
+
+class UnservedBot:
+    """The requests of a third bot stay in the broker, and a third server never connects."""
+
+    class World:
+        bots = ("bot-1", "bot-2", "bot-3")
+
+        def server_names(self, number):
+            return [f"server-{place + 1}" for place in range(number + 1)]
+
+        def start(self, name):
+            if name == "server-3":
+                self.recording.started(name, self.time)
+            else:
+                super().start(name)
+
+        def through_broker(self, name, socket, envelope, frames, message):
+            if name != "bot-3":
+                return super().through_broker(name, socket, envelope, frames, message)
+            self.link(name, socket, "broker", "ROUTER", 5555)[0].send(*envelope, *frames)
+            del self.running[name]  # it waits for ever
+            return None
+
+
+class TopicTerminator:
+    class World:
+        def subscribe(self, name, topic):
+            super().subscribe(name, topic + "|" * topic.startswith(("sala", "qz")))
+
+        def publish(self, name, topic, message):
+            super().publish(name, topic + "|" * topic.startswith(("sala", "qz")), message)
+
+    class Bot:
+        def display(self, topic, message):
+            super().display(topic.removesuffix("|"), message)
+
+
+def test_servers_that_crash_at_every_restart_fail_the_storage_rule():
+    report = report_of(recording_of(planted(CannotLoad, 1)))
+    assert (report.results()["P1"], report.results()["P11"]) == ("fragile", "wrong")
+    assert {stop.name for stop in report.stops} == {"server-1", "server-2"}
+    lines = list(report_lines(report))
+    assert lines.index("What stopped, and when") < next(n for n, line in enumerate(lines) if TRACEBACK in line) < 30
+
+
+def test_crash_during_a_fault_is_named_in_the_first_verdict():
+    first = verdicts_of(planted(BotCrashesWithAServer, 5))["P1"]
+    assert first.result == "fragile"
+    assert "bot-1" in first.cause
+    assert f"bot-1 | {TRACEBACK}" in first.lines
+
+
+def test_unserved_bot_is_wrong_and_its_silent_server_is_asked_about_once():
+    verdicts = verdicts_of(planted(UnservedBot, 2))
+    assert verdicts["P4"].result == "wrong"
+    assert "bot-3" in verdicts["P4"].cause
+    assert len([rule for rule, verdict in verdicts.items() if verdict.result == "no verdict"]) <= 1
+
+
+def test_topics_with_a_terminator_pass_every_rule():
+    assert {verdict.result for verdict in verdicts_of(planted(TopicTerminator, 5)).values()} == {"ok"}
+
+
+@pytest.mark.parametrize("seed", range(4, 4 + 4 * repetitions(3), 4))
+def test_correct_project_is_never_wrong_wherever_its_recording_ends(seed):
+    case = case_of(seed)
+    assert case.removal is None
+    record = recording_of(case).record
+    for share in sorted(random.Random(seed).random() for _ in range(4)):
+        verdicts = judge(cut_short(record, share)).verdicts
+        assert [(verdict.rule, verdict.cause) for verdict in verdicts if verdict.result == "wrong"] == [], share
+
+
+def test_defect_that_was_recorded_stays_wrong_when_the_recording_is_full():
+    report = judge(cut_short(recording_of(named("ChoosesInsideTheLoop")).record, 0.9))
+    assert report.results()["P19"] == "wrong"
