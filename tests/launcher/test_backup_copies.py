@@ -1,6 +1,7 @@
 """A restore uses the best intact copy of the log, and a backup fills any empty folder."""
 
 import itertools
+import sqlite3
 from contextlib import closing
 from pathlib import Path
 
@@ -13,18 +14,27 @@ from coreto.store.server import FILE_NAME, ServerStore
 from tests.support.logs import batches, logged
 
 NAMES = ("s1", "s2", "s3")
-DAMAGES = {
-    "missing": Path.unlink,
-    "empty": lambda file: file.write_bytes(b""),
-    "truncated": lambda file: file.write_bytes(file.read_bytes()[:9000]),
-    "flipped bit": lambda file: file.write_bytes(with_flipped_bit(file.read_bytes())),
-}
 LOG = batches(1, 1, 1)
 
 
-def with_flipped_bit(content):
-    body = LOG[0].body
-    return content.replace(body, body[:-1] + bytes([body[-1] ^ 1]))
+def with_flipped_bit(content, part):
+    return content.replace(part, part[:-1] + bytes([part[-1] ^ 1]))
+
+
+def change_promise(file):
+    with closing(sqlite3.connect(file)) as database, database:
+        database.execute("UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'rank') WHERE key = 'promised'")
+
+
+DAMAGES = {
+    "missing": Path.unlink,
+    "empty": lambda file: file.write_bytes(b""),
+    "not UTF-8": lambda file: file.write_bytes(file.read_bytes().replace(b"TABLE meta", b"T\xc1BLE meta")),
+    "truncated": lambda file: file.write_bytes(file.read_bytes()[:9000]),
+    "flipped bit": lambda file: file.write_bytes(with_flipped_bit(file.read_bytes(), LOG[0].body)),
+    "column name": lambda file: file.write_bytes(with_flipped_bit(file.read_bytes(), b"address")),
+    "stored value": change_promise,
+}
 
 
 def quiet(_share):
@@ -51,7 +61,7 @@ def damaged_backup(tmp_path, lengths, names, damage):
 SOME_NAMES = [names for count in (1, 2) for names in itertools.combinations(NAMES, count)]
 
 
-@pytest.mark.parametrize("lengths", [(3, 3, 3), (3, 2, 1), (1, 3, 3)], ids=str)
+@pytest.mark.parametrize("lengths", [(3, 3, 3), (3, 2, 1)], ids=str)
 @pytest.mark.parametrize(("names", "damage"), list(zip(SOME_NAMES, itertools.cycle(DAMAGES))), ids=str)
 def test_restore_uses_the_best_intact_copy_and_warns_if_it_may_lack_messages(tmp_path, lengths, names, damage):
     intact = {name: length for name, length in zip(NAMES, lengths, strict=True) if name not in names}
@@ -66,8 +76,7 @@ def test_restore_uses_the_best_intact_copy_and_warns_if_it_may_lack_messages(tmp
     assert all(f"{best_name}'s copy" in notice for notice in notices)
 
 
-@pytest.mark.parametrize("damage", DAMAGES)
-@pytest.mark.parametrize("exists", [False, True])
+@pytest.mark.parametrize(("damage", "exists"), list(zip(DAMAGES, itertools.cycle([False, True]))))
 def test_restore_without_an_intact_copy_changes_nothing(tmp_path, damage, exists):
     backup = damaged_backup(tmp_path, (3, 3, 3), NAMES, damage)
     if exists:

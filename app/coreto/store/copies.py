@@ -25,9 +25,9 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, unusable
+from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, damaged, unusable
 from coreto.store.files import OWNER_ONLY_FILE, is_missing_or_empty, make_folder, sync_directory
-from coreto.store.server import FILE_NAME, BootstrapRecord, inspected, opened
+from coreto.store.server import FILE_NAME, SCHEMA, BootstrapRecord, inspected, opened
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import _
 from coreto.wire.log import POSITION_ZERO, Config, Entry, Epoch, Position, make_batch
@@ -68,6 +68,20 @@ def summarize_file(folder: Path) -> FileSummary | None:
         if configs := store.log.configs():
             _index, config = configs[-1]
         return FileSummary(folder, bootstrap_record, last.position if last else POSITION_ZERO, config)
+
+
+def try_start(folder: Path) -> None:
+    """Raise `StoreError` if a server couldn't start from the file in `folder`, although its log may be intact: a stored
+    value or the name of a column is damaged. This changes the file, so use it only on a copy."""
+    with opened(folder) as store:
+        store.begin_incarnation()
+    with closing(sqlite3.connect(folder / FILE_NAME)) as actual, closing(sqlite3.connect(":memory:")) as expected:
+        for statement in SCHEMA:
+            expected.execute(statement)
+        actual.text_factory = expected.text_factory = bytes  # a damaged name may not be UTF-8
+        query = "SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) AS c"
+        if missing_columns := set(expected.execute(query)) - set(actual.execute(query)):
+            raise unusable(folder / FILE_NAME, damaged(b".".join(min(missing_columns)).decode()))
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from coreto.launcher.data.deletion import delete_database
 from coreto.launcher.data.folder import FolderError
-from coreto.store.copies import FileSummary, copy_file, summarize_file
+from coreto.store.copies import FileSummary, copy_file, summarize_file, try_start
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import FILE_NAME
 from coreto.texts import _
@@ -80,8 +80,12 @@ def _verify(file: Path, scratch: Path) -> FileSummary | None:
         return None
     try:
         copy_file(file, scratch / FILE_NAME, lambda fraction: None)
-        return summarize_file(scratch)
-    except DamagedFileError:
+        summary = summarize_file(scratch)
+        if summary is not None:
+            try_start(scratch)
+    except (DamagedFileError, UnicodeDecodeError):  # SQLite's error message may quote a damaged name
         return None
+    else:
+        return summary
     finally:
         delete_database(scratch / FILE_NAME)
