@@ -14,6 +14,9 @@ import { AskTeacher, NameRequests } from "./name-requests.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
+/** The refusals after which the name can still be used without protection. */
+const LIMIT_RULES = ["names_many", "names_full"];
+
 /** Asks for a name, and for its code if it is protected already. @param {{ talk: Talk, notice: unknown }} props */
 export function Login({ talk, notice }) {
   const texts = nameTexts();
@@ -22,19 +25,28 @@ export function Login({ talk, notice }) {
   const [typedName, setTypedName] = useState(talk.refused.user);
   const [isTicked, setTicked] = useState(true);
   const [isWaiting, setWaiting] = useState(false);
+  const [isAtLimit, setAtLimit] = useState(false);
   const codeField = useRef(/** @type {HTMLInputElement | null} */ (null));
   const name = typedName.trim().replace(/^@/, "");
   const needsCode = talk.refused.needsCode && talk.refused.user === name;
   useEffect(() => codeField.current?.focus(), [needsCode]);
-  /** @param {SubmitEvent} event */
-  const submit = async (event) => {
-    event.preventDefault();
+  /** @param {boolean} protect */
+  const enter = async (protect) => {
     if (!name || isWaiting) return;
     setWaiting(true);
     talk.wantsFocus = !hasTouchScreen(); // a phone's keyboard would cover the new code
-    await talk.enter(name, { protect: mayProtect && isTicked, code: codeField.current?.value.trim() });
+    const { rule = "" } = await talk.enter(name, { protect, code: codeField.current?.value.trim() });
+    setAtLimit(LIMIT_RULES.includes(rule));
     setWaiting(false);
   };
+  /** @param {SubmitEvent} event */
+  const submit = (event) => {
+    event.preventDefault();
+    enter(mayProtect && isTicked);
+  };
+  const wayOut = html`<p class="soft">${texts.unprotected} ${texts.protectLater}</p>
+    <button type="button" onClick=${() => enter(false)}>${texts.enterUnprotected}</button>`;
+  const help = html`<p class="soft">${needsCode ? texts.whereIsCode : mayProtect && isTicked ? texts.protectHelp : texts.unprotected}</p>`;
   const onInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setTypedName(target.value);
   // Not a password field: the browser of a shared machine would offer to save it.
   const code = html`<div class="chat-ask"><label>${texts.code}
@@ -46,7 +58,7 @@ export function Login({ talk, notice }) {
       <label>${loginTexts.name}<input name="user" defaultValue=${typedName} onInput=${onInput} enterkeyhint="go" ...${AS_TYPED} /></label>
       <button class="primary">${isWaiting ? loginTexts.loading : loginTexts.enter}</button></div>
     ${needsCode ? code : mayProtect && protectCheckbox}${notice}
-    <p class="soft">${needsCode ? texts.whereIsCode : mayProtect && isTicked ? texts.protectHelp : texts.unprotected}</p>
+    ${isAtLimit ? wayOut : help}
     ${needsCode && !talk.lobby.teachers.includes(name) && html`<${AskTeacher} key=${name} talk=${talk} user=${name} />`}
   </form>`;
 }

@@ -7,6 +7,8 @@ const en = {
   protectShort: "Protect",
   protectHelp: "Only you can then write under this name and read its direct messages. This device keeps a code for it.",
   unprotected: "Without protection, anybody can use your name and read your direct messages.",
+  protectLater: "The teacher can protect it for you later.",
+  enterUnprotected: "Enter without protection",
   code: "Code for this name",
   whereIsCode:
     "The code was shown when you protected the name: look in your notes, in your password manager, or on another device under Menu → My name.",
@@ -79,6 +81,8 @@ const pt = {
   protectHelp:
     "Assim, só você escreve com este nome e lê as mensagens diretas dele. Este aparelho guarda um código para isso.",
   unprotected: "Sem proteção, qualquer pessoa pode usar o seu nome e ler as suas mensagens diretas.",
+  protectLater: "O professor pode protegê-lo para você depois.",
+  enterUnprotected: "Entrar sem proteção",
   code: "Código deste nome",
   whereIsCode:
     "O código apareceu quando você protegeu o nome: procure nas suas anotações, no gerenciador de senhas ou em outro aparelho, em Menu → Meu nome.",
