@@ -20,6 +20,10 @@ def crash(program):
 
 
 class CannotLoad:
+    class World:
+        def files(self, name):
+            return {**self.disk(name), "/usr/sbin/docker-init": b""}, True  # as with `init: true`
+
     class Server:
         def load(self):
             if records := super().load():

@@ -26,6 +26,15 @@ def disk_scans(facts: Facts, server: str = "", since: float = 0.0, until: float 
     return [scan for scan in facts.record.disk_scans if server in ("", scan.server) and since <= scan.time < until]
 
 
+def has_torn_file(facts: Facts, server: str, since: float = 0.0, until: float = NEVER) -> bool:
+    """Whether a scan in this time found a half-written file. One that is empty in every scan doesn't count: it may be a
+    lock file, or a mount point such as Docker's `docker-init`."""
+    scans = [scan for scan in facts.record.disk_scans if scan.server == server]
+    paths_with_content = {file.path for scan in scans for file in scan.files if file.digest}
+    files = (file for scan in disk_scans(facts, server, since, until) for file in scan.files)
+    return any(file.is_torn and file.path in paths_with_content for file in files)
+
+
 def files_containing(facts: Facts, texts: Iterable[str], server: str = "") -> list[StoredFile]:
     """Return the files in which any of these texts was found, each once."""
     search_texts = set(texts)

@@ -28,7 +28,7 @@ from coreto.tools.check.rules.system.rule import (
 from coreto.tools.check.system.facts import Facts
 from coreto.tools.check.system.step_actions import QUIET_SECONDS, REPLY_SECONDS
 from coreto.tools.check.system.steps import SETTLE_SECONDS
-from coreto.tools.check.system.stored_data import disk_scans, shared_files, stored_by
+from coreto.tools.check.system.stored_data import disk_scans, has_torn_file, shared_files, stored_by
 from coreto.tools.check.system.timeline import Outage
 
 
@@ -171,9 +171,7 @@ def _never_rejoins(facts: Facts, outage: Outage) -> Conclusion:
     ):
         return question(_("Too few requests were answered after the server was killed or restarted."), lines=lines)
     sentence = _("{name} never replied to a client after its restart.", name=outage.name)
-    is_torn = any(
-        file.is_torn for scan in disk_scans(facts, outage.name, outage.since, outage.until) for file in scan.files
-    )
+    is_torn = has_torn_file(facts, outage.name, outage.since, outage.until)
     conclude = fragile if is_torn or outage.name in facts.exited_containers else wrong
     conclusion = conclude(sentence, lines=lines, fix=_("let a server join a running system"))
     return conclusion._replace(time=outage.until)

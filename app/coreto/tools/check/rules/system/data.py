@@ -39,6 +39,7 @@ from coreto.tools.check.system.stored_data import (
     disk_scans,
     files_containing,
     first_use_time,
+    has_torn_file,
     marked_name_calls,
     marked_writes,
     servers_with_access,
@@ -171,8 +172,7 @@ def _crashes_at_every_restart(facts: Facts, server: str) -> Conclusion | None:
     first = crashes[0].exit
     # A restart policy may have brought it back.
     has_recovered = facts.answered_calls(server, first.time) or facts.has_answered_after_rerun(server)
-    files = [file for scan in disk_scans(facts, server) for file in scan.files]
-    if has_recovered or first.time > facts.recorded_until or not files or any(file.is_torn for file in files):
+    if has_recovered or first.time > facts.recorded_until or has_torn_file(facts, server):
         return None
     return wrong(
         _("{name} crashed every time it was restarted, so it never served its saved data.", name=server),
