@@ -81,7 +81,7 @@ function Places({ talk, tools }) {
     <button class="chat-plain end" aria-label=${label} title=${label} onClick=${() => talk.change({ sheet: { kind }, notice: "" })}>+</button></div>
     <ul>${places.map((place) => entry(talk, place))}</ul>`;
   return html`<nav class="chat-places" aria-label=${words.conversations}>
-    ${talk.drafts.get("") && talk.destination && html`<ul>${entry(talk, "")}</ul>`}
+    ${talk.drafts.get("") && talk.draftKey && html`<ul>${entry(talk, "")}</ul>`}
     ${group(words.titles.channels, words.joinOrCreate, "channels", all.filter((place) => !isDirect(place)))}
     ${group(words.direct, words.startDirect, "people", all.filter(isDirect))}
     ${talk.right !== "chat" && html`<p class="soft chat-aside">${words.projected}</p>`}

@@ -117,11 +117,14 @@ export async function runLine(talk, place, line, waits = false) {
     return false;
   }
   if (CHOOSING.includes(command) && isOverridden()) return true;
+  // What was typed after this line belongs to the conversation that it opens.
+  const typedSince = CHOOSING.includes(command) && talk.drafts.get(talk.draftKey);
+  if (typedSince) talk.drafts.set(talk.draftKey, "");
   /** @type {any} */
   let outcome;
   if (Object.hasOwn(IN_BROWSER, command)) outcome = IN_BROWSER[command](talk, given, place);
   else if (!isAboutShown(talk, command, given)) outcome = runAtPrompt(talk, line, isChat ? place : "");
-  if (CHOOSING.includes(command)) talk.drafts.move(place, talk.destination); // it was typed after this line
+  if (typedSince) talk.drafts.restore(talk.draftKey, typedSince);
   if (waits || CHOOSING.includes(command)) outcome = await outcome;
   return !waits || (outcome !== false && !outcome?.error);
 }

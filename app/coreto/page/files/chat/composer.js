@@ -24,17 +24,17 @@ function restriction({ lobby: { rules }, user, right }) {
 
 /** @param {{ talk: import("./talk.js").Talk }} props */
 export function Composer({ talk }) {
-  const { destination: place, drafts, lobby } = talk;
+  const { destination: place, draftKey, drafts, lobby } = talk;
   const words = chatTexts();
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   const [commands, setCommands] = useState(/** @type {import("./types.js").Command[]} */ ([]));
   const [chosen, choose] = useState(-1);
   const [isMenuClosed, setMenuClosed] = useState(false);
   const [, redraw] = useState(0);
-  const draft = drafts.get(place) ?? "";
+  const draft = drafts.get(draftKey) ?? "";
   /** @param {string} text */
   const setDraft = (text) => {
-    drafts.set(place, text);
+    drafts.set(draftKey, text);
     choose(-1);
     setMenuClosed(false);
     redraw((count) => count + 1);
@@ -60,7 +60,7 @@ export function Composer({ talk }) {
   /** @param {Event} event */
   const submit = async (event) => {
     event.preventDefault();
-    const text = trimmed(drafts.get(place) ?? "");
+    const text = trimmed(drafts.get(draftKey) ?? "");
     if (!text) return;
     if (new TextEncoder().encode(text).length > TEXT_BYTES) return talk.change({ notice: words.tooLong });
     if (talk.outbox.isFull) return talk.change({ notice: words.outboxFull });

@@ -1,15 +1,18 @@
 // What was typed and not sent, by conversation. It outlasts a reload of the tab.
 //
-// The *loose* draft, under the key "", is the one in the editor while no conversation is open.
+// The *loose* draft, under the key "", is the one in the editor while no conversation is open. While a direct
+// chat is concealed, the editor has `FOR_CONCEALED` instead, which later joins that chat's draft.
 
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
+
+export const FOR_CONCEALED = "\n";
 
 export class Drafts {
   /** @type {Map<string, string>} */
   #texts = new Map(JSON.parse(keptInTab("drafts") || "[]"));
 
   get conversations() {
-    return [...this.#texts.keys()];
+    return [...this.#texts.keys()].filter((key) => key !== FOR_CONCEALED);
   }
 
   /** @param {string} conversation */

@@ -39,10 +39,10 @@ function partialNote(matches, lacksNames = false) {
 export function Channels({ talk }) {
   const words = chatTexts();
   const { channels } = talk.lobby;
-  const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.inputs.touch(join(talk, name)));
+  const { field, typed, narrow } = useFilter(words.findChannel, (name) => talk.touch(() => join(talk, name)));
   const matches = narrow(channels);
   return html`${field}${partialNote(matches, talk.lobby.more_channels)}
-    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => talk.inputs.touch(join(talk, typed, true))}>${words.create(typed)}</button>`}
+    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => talk.touch(() => join(talk, typed, true))}>${words.create(typed)}</button>`}
     ${matches.slice(0, LISTED_MAX).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.choose(name)}><bdi>${titleOf(name)}</bdi>
       <bdi class="soft chat-cut">${topicOf(talk, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
 }
@@ -56,7 +56,7 @@ export function People({ talk }) {
     talk.ask("names").then((answer) => (answer.error ? talk.change({ notice: sentenceOf(answer) }) : setNames(answer)));
   }, []);
   const { here } = talk.lobby;
-  const { field, narrow } = useFilter(words.findPerson, (name) => talk.inputs.touch(join(talk, `@${name}`)));
+  const { field, narrow } = useFilter(words.findPerson, (name) => talk.touch(() => join(talk, `@${name}`)));
   const all = narrow([...new Set([...here, ...talk.active, ...users])].filter((user) => user !== talk.user));
   /** @param {string} user */
   const presence = (user) => (here.includes(user) ? html`<span class="end ok">● ${words.isHere}</span>` : talk.active.includes(user) && html`<span class="end soft">${words.wasHere}</span>`);

@@ -17,6 +17,10 @@ export class InputQueue {
     this.#save();
   }
 
+  get isBusy() {
+    return this.#last !== null;
+  }
+
   /** Run `work` after the earlier inputs; at once if there are none. @param {string} text @param {() => Promise<unknown>} work */
   async add(text, work) {
     const input = { text };

@@ -36,7 +36,7 @@ async function runInput(talk, place, text) {
   const { user } = talk;
   const { touches } = talk.inputs;
   const words = chatTexts();
-  const editor = () => (talk.inputs.touches === touches ? talk.destination : place);
+  const editor = () => (talk.inputs.touches === touches ? talk.draftKey : place);
   /** @param {string} unsent */
   const restore = (unsent) => {
     if (talk.mayKeepDraftsOf(user)) talk.drafts.restore(editor(), unsent);

@@ -34,7 +34,7 @@ export function switchUser(talk, name) {
   const act = () => {
     talk.change({ sheet: null });
     keepInTab("leaving", user);
-    return talk.inputs.touch(talk.enter(name, options));
+    return talk.touch(() => talk.enter(name, options));
   };
   return talk.change({ sheet: { kind: "confirm", question: chatTexts().reallySwitch(user), act }, notice: "" });
 }

@@ -41,7 +41,7 @@ export function Order({ talk }) {
 
 /** Put words in front of the draft. @param {Talk} talk @param {string} start */
 function begin(talk, start) {
-  talk.drafts.set(talk.destination, start + (talk.drafts.get(talk.destination) ?? ""));
+  talk.drafts.set(talk.draftKey, start + (talk.drafts.get(talk.draftKey) ?? ""));
   talk.change({ sheet: null, wantsFocus: true });
 }
 
@@ -64,7 +64,7 @@ export function Menu({ talk }) {
     ${item(words.action, () => begin(talk, "/me "))}
     ${item(words.save, () => save(talk))}
     ${item(words.commands, () => showHelp(talk))}
-    ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => talk.inputs.touch(leave(talk, place)))}
+    ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => talk.touch(() => leave(talk, place)))}
     <h3>${words.shown}</h3><${Order} talk=${talk} />${option("lamport")}${option("time")}${option("bell")}
     ${isChannel && html`<h3>${place === HOME || talk.right === "teach" ? words.thisChannel : words.forCreator}</h3>
       <${Ask} label=${words.topic} button=${words.set} first=${topicOf(talk, place)} act=${(/** @type {string} */ text) => changeChannel(talk, place, "topic", text)} />`}

@@ -82,7 +82,7 @@ function notShown(talk, unsent) {
   const isWarning = failure.rule?.startsWith("receiver_");
   const again = () => talk.outbox.send(Object.assign(unsent, isWarning && { isConfirmed: true }));
   const edit = () => {
-    talk.drafts.set(talk.destination, [talk.drafts.get(talk.destination), unsent.text].filter(Boolean).join("\n"));
+    talk.drafts.set(talk.draftKey, [talk.drafts.get(talk.draftKey), unsent.text].filter(Boolean).join("\n"));
     discard();
   };
   return html`<li key=${unsent.id} class="chat-said chat-unsent ${state}">

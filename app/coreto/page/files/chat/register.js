@@ -25,7 +25,10 @@ function onLeave() {
 }
 
 function View() {
-  useLayoutEffect(() => onLeave, []);
+  useLayoutEffect(() => {
+    if (isDirect(talk.place)) talk.concealDirectChat(); // a slow /join has finished while another tab was shown
+    return onLeave;
+  }, []);
   return html`<${Chat} talk=${talk} />`;
 }
 

@@ -11,7 +11,7 @@ import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { codeOf, disownCode, keepCode, unconfirmed, useCluster } from "./codes.js";
 import { Conversations, isForReader } from "./conversations.js";
-import { Drafts } from "./drafts.js";
+import { Drafts, FOR_CONCEALED } from "./drafts.js";
 import { InputQueue } from "./input-queue.js";
 import { finishSwitch, followLogouts, logOut } from "./logout.js";
 import { Outbox } from "./outbox.js";
@@ -96,7 +96,9 @@ export class Talk {
     this.draw = draw;
     followLogouts(this);
     if (this.inputs.interrupted) {
-      this.drafts.restore("", this.inputs.interrupted); // one of them may have been a /join
+      // One of them may have been a /join.
+      this.drafts.move(keptInTab("place"), "");
+      this.drafts.restore("", this.inputs.interrupted);
       keepInTab("place", CLOSED);
     }
     this.outbox = new Outbox((unsent) => this.#deliver(unsent), () => this.change());
@@ -146,6 +148,11 @@ export class Talk {
   /** Where typed text goes, or "". */
   get destination() {
     return this.concealed ? "" : this.place;
+  }
+
+  /** Which draft is in the editor. */
+  get draftKey() {
+    return this.concealed ? FOR_CONCEALED : this.place;
   }
 
   get unsent() {
@@ -451,9 +458,15 @@ export class Talk {
 
   /** Open a conversation that the user has touched. @param {string} place */
   choose(place) {
-    const opening = this.open(place);
-    this.inputs.touch(opening);
-    return opening;
+    return this.touch(() => this.open(place));
+  }
+
+  /** Change the conversation for a touch, which overrides a typed /join that is still on its way. @param {() => Promise<unknown>} act */
+  touch(act) {
+    if (this.inputs.isBusy) this.drafts.move(this.draftKey, ""); // it may have been typed for that /join
+    const outcome = act();
+    this.inputs.touch(outcome);
+    return outcome;
   }
 
   /**
@@ -462,7 +475,6 @@ export class Talk {
    */
   async open(place, find) {
     this.storeRead();
-    if (place === this.concealed) this.drafts.move("", place);
     this.wantsFocus = true;
     this.#moveTo(place);
     if (!place || (!find && (this.conversations.all.has(place) || this.unsent.some((one) => one.place === place)))) {
@@ -483,7 +495,7 @@ export class Talk {
 
   /** Send no more text until the user chooses a conversation. What is in the editor stays there. */
   close(notice = "") {
-    this.drafts.move(this.destination, "");
+    this.drafts.move(this.draftKey, "");
     this.#moveTo("");
     this.change({ notice });
   }
@@ -492,7 +504,7 @@ export class Talk {
   concealDirectChat() {
     const direct = this.concealed || this.place;
     if (!isDirect(direct)) return;
-    if (this.concealed) this.drafts.move("", direct);
+    this.drafts.move(FOR_CONCEALED, direct);
     this.#moveTo("");
     keepInTab("place", direct);
     this.change({ concealed: direct });
@@ -525,6 +537,7 @@ export class Talk {
   /** @param {string} place */
   #moveTo(place) {
     const known = this.conversations.all.get(place);
+    if (this.concealed) this.drafts.move(FOR_CONCEALED, this.concealed);
     keepInTab("place", place || CLOSED);
     this.outbox.drop((one) => one.state === "stored");
     this.change({ place, concealed: "", opening: null, isStarting: false, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
