@@ -95,3 +95,13 @@ def test_typed_line_with_a_hash_is_sent_unless_it_is_a_comment(session, chat):
     LineMode(session, io.StringIO(), notices, is_spoken=True).run(typed, live=True)
     assert [message.message for message in chat.rooms["geral"]] == ["#include <zmq.h>"]
     assert "This line is a comment" in notices.getvalue()
+
+
+def test_typed_logout_does_not_wait_behind_unsent_lines(session, chat):
+    for line in ("/login ana", "/join geral"):
+        execute(session, line)
+    chat.gate.clear()
+    results = io.StringIO()
+    LineMode(session, results, io.StringIO(), is_spoken=True).run(io.StringIO("one\ntwo\n/logout\n"), live=True)
+    assert "Lines cancelled while waiting for the servers: 2." in results.getvalue()
+    assert (session.user, chat.rooms["geral"]) == ("", [])

@@ -1,0 +1,36 @@
+"""Random users at the prompt, on a phone and in the teacher's tab (see `tests/support/random_users`)."""
+
+import time
+
+import pytest
+
+from tests.support.random_users.steps import DEVICES, failure_report, steps_of
+from tests.support.repetitions import repetitions
+
+pytestmark = pytest.mark.timeout(1200)
+FRESH_SECONDS = 60
+PAST_FAILURES = [
+    ("teacher", "choose @bia; draft; other_tab; send; choose @bia; send; reload; send"),
+    ("teacher", "choose red; draft; delete red; choose @bia; other_tab; choose @bia; send"),
+    ("phone", "refused_switch; choose geral; network; join @bia; draft; choose blue; network; choose geral; send"),
+    ("prompt", "refused_switch; choose red; delete red; send; choose geral; network; send; logout"),
+]
+
+
+@pytest.mark.parametrize("seed", range(repetitions(1)))
+@pytest.mark.parametrize("kind", DEVICES)
+def test_random_user_with_a_fixed_seed_breaks_no_rule(kind, seed, browser):
+    assert failure_report(kind, steps_of(seed), browser) == ""
+
+
+@pytest.mark.parametrize(("kind", "steps"), PAST_FAILURES)
+def test_steps_that_once_failed_break_no_rule(kind, steps, browser):
+    assert failure_report(kind, steps.split("; "), browser, shrinks=False) == ""
+
+
+@pytest.mark.nightly("a change must not fail because of a seed that it has never met")
+@pytest.mark.parametrize("kind", DEVICES)
+def test_random_user_with_fresh_seeds_breaks_no_rule(kind, browser):
+    end = time.monotonic() + FRESH_SECONDS
+    while time.monotonic() < end:
+        assert failure_report(kind, steps_of(time.time_ns()), browser) == ""
