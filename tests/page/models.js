@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { STRETCH_MAX } from "../../app/coreto/page/files/chat/stretch.js";
 import { HOME, Talk } from "../../app/coreto/page/files/chat/talk.js";
 import { coordinatorsOf, playBoth } from "../../app/coreto/page/files/model/bully.js";
+import { votingPeriod } from "../../app/coreto/page/files/model/election.js";
 import {
   PROGRAMS_LATE_SECONDS,
   PeopleCounter,
@@ -17,6 +18,7 @@ import { History } from "../../app/coreto/page/files/model/history.js";
 import { count, relationOf } from "../../app/coreto/page/files/model/lamport.js";
 import { standingAt } from "../../app/coreto/page/files/model/log.js";
 import { pinnedColumns } from "../../app/coreto/page/files/model/pinned.js";
+import { seat } from "../../app/coreto/page/files/model/seating.js";
 import { NOTHING, fold } from "../../app/coreto/page/files/model/state.js";
 import { Writes } from "../../app/coreto/page/files/model/writes.js";
 
@@ -248,6 +250,14 @@ const PROPERTIES = {
       }
       return [history.frames.length, Object.keys(history.stateAt(history.first).roles)];
     }),
+
+  /** For each split: the names in each of the Overview's frames. */
+  seated: (cases) =>
+    cases.map(({ servers, sides, columns }) =>
+      seat(servers, sides, columns).flatMap((row) => row.map((group) => group.map(({ name }) => name))),
+    ),
+
+  voting: votingPeriod,
 
   /** For each list of moves: the coordinators under Bully, and by majority. */
   elections: (cases) =>

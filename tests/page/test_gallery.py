@@ -53,20 +53,13 @@ def go_to(moments, situation):
     assert situation in moments
 
 
-def places(page):
-    return page.locator(".machine").evaluate_all(
-        "(all) => all.map((one) => [one.dataset.server, Math.round(one.getBoundingClientRect().x / 20)])"
-    )
-
-
-def test_overview_keeps_the_places_in_a_partition_and_shows_a_refusal_without_green(browser):
+def test_overview_draws_one_majority_in_a_partition_and_shows_a_refusal_without_green(browser):
     with replaying_tab(browser, CLASSROOM._replace(language="en")) as page:
         moments = situations(page, "five")
         go_to(moments, "five")
-        before = places(page)
         expect(page.locator(".steps")).to_be_visible()
         go_to(moments, "five-partition")
-        assert places(page) == before
+        expect(page.locator(".partition-side")).to_have_count(2)
         expect(page.locator(".partition-side.ok .machine b")).to_have_text(["s1", "s3", "s4"])
         expect(page.locator(".steps, .welcome")).to_have_count(0)  # the coordinator has been replaced
         go_to(moments, "five-no-majority")

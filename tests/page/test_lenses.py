@@ -204,7 +204,7 @@ def test_round_is_not_shown_beside_a_clock_that_was_turned_after_it(browser, tmp
 
 # Election.
 ARROWS = {
-    "Pre-vote": "s1 → s2: “I can't reach one”",
+    "Pre-vote": "s1 → s2: “I see no coordinator”",
     "Promise": "s1 → s2: “I promise. My log ends with entry 2, epoch 1”",
     "First entry": "s1 → s2: “Stored”",
     "Announcement": "s2 → s1: “I'm in charge”",

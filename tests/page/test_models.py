@@ -55,6 +55,40 @@ def test_majority_on_the_page_is_that_of_the_servers():
     assert 50 < sum(one[0] for one in wanted) < 250
 
 
+def splits_of(names):
+    if not names:
+        return [[]]
+    first = names[0]
+    return [
+        [[first, *side], *(other for other in split if other != side)]
+        for split in splits_of(names[1:])
+        for side in (*split, [])
+    ]
+
+
+@pytest.mark.parametrize(("count", "split_count"), [(3, 5), (5, 52)])
+def test_each_side_of_every_split_is_drawn_as_one_group(count, split_count):
+    names = [f"s{number}" for number in range(1, count + 1)]
+    splits = splits_of(names)
+    assert len(splits) == split_count
+    servers = [{"name": name} for name in names]
+    for columns in range(1, count + 1):
+        cases = [
+            {"servers": servers, "sides": [{"names": side} for side in split], "columns": columns} for split in splits
+        ]
+        assert model("seated", cases) == [sorted(split) for split in splits]
+
+
+def test_sequence_view_of_a_handover_begins_with_its_request_and_not_with_the_restart():
+    story = [
+        {"event": "role_started", "time": 100},
+        {"event": "handover_changed", "step": "asked", "time": 120},
+        {"event": "promised", "time": 120.1},
+        {"event": "announced", "time": 120.2},
+    ]
+    assert model("voting", story) == [120, 120.2]
+
+
 def random_moves(seed, count=4):
     """Return moves of the Bully sandbox, the same as commands of a script, and the servers that then run."""
     chance, down, cut, moves, commands = random.Random(seed), set[str](), set[str](), [], []

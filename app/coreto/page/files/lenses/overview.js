@@ -14,6 +14,7 @@ import { health, isCutOff, partitionOf, summaryOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, hasLateReport, standingOf } from "../model/log.js";
 import { drawnServers, hasSeveralMachines, isExternal, isLearner } from "../model/machines.js";
+import { seat } from "../model/seating.js";
 import { timeOfDay } from "../texts/catalogue.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
@@ -61,43 +62,35 @@ function Copy({ role, standing }) {
   return html`<p class="copy ${has ? "ok" : "soft"}">${has ? words.copied(standing.entry.owner) : words.copying}</p>`;
 }
 
-/**
- * Neighbours in one frame: on one side of a partition, or else on one machine. No server leaves its place for that,
- * so a side may have several frames.
- * @param {{ roles: Role[], standing?: Standing }} props
- */
-function Frames({ roles, standing }) {
+/** One side of a partition, or else neighbours on one machine. @param {{ roles: Role[], columns: number, standing?: Standing }} props */
+function Frame({ roles, columns, standing }) {
   const { state } = page;
   const sides = partitionOf(state);
-  const sideOf = (/** @type {Role} */ { name }) => sides.find(({ names }) => names.includes(name));
-  const groupOf = (/** @type {Role} */ role) => (sides.length ? sideOf(role) : role.host);
-  const starts = [...roles.keys()].filter((place) => !place || groupOf(roles[place]) !== groupOf(roles[place - 1]));
-  /** @param {Role[]} neighbours */
-  const frame = (neighbours) => {
-    const side = sideOf(neighbours[0]);
-    const isMachine = !sides.length && hasSeveralMachines(state);
-    const look = side ? `partition-side ${side.isMajority ? "ok" : "bad"}` : isMachine && "computer";
-    return html`<div class="neighbours ${look || ""}" style=${{ "--servers": String(neighbours.length) }} data-side=${side?.names.join()}>
-      ${neighbours.map((role) => html`<${Server} role=${role} standing=${standing} />`)}
-      ${side && html`<b class="host">${logTexts().overview.side(side.voterCount, votersOf(state).length, side.isMajority)}</b>`}
-      ${isMachine && html`<${Host} role=${neighbours[0]} />`}</div>`;
-  };
-  return starts.map((start, number) => frame(roles.slice(start, starts[number + 1])));
+  const side = sides.find(({ names }) => names.includes(roles[0].name));
+  const isMachine = !sides.length && hasSeveralMachines(state);
+  const look = side ? `partition-side ${side.isMajority ? "ok" : "bad"}` : isMachine && "computer";
+  return html`<div class="neighbours ${look || ""} ${roles.length > columns ? "wraps" : ""}" style=${{ "--servers": String(Math.min(roles.length, columns)) }} data-side=${side?.names.join()}>
+    ${roles.map((role) => html`<${Server} role=${role} standing=${standing} />`)}
+    ${side && html`<b class="host">${logTexts().overview.side(side.voterCount, votersOf(state).length, side.isMajority)}</b>`}
+    ${isMachine && html`<${Host} role=${roles[0]} />`}</div>`;
 }
 
 /** The servers in as few rows as possible, and as large as their room allows. @param {{ standing?: Standing }} props */
 function Machines({ standing }) {
   const { ref, width, height, rem } = useSize();
   const all = drawnServers(page.state);
-  const rowCount = width ? Math.ceil(all.length / Math.max(1, Math.floor(width / rem / PLACE.widthMin))) : 1;
-  const columns = Math.ceil(all.length / rowCount);
-  const hasLabels = partitionOf(page.state).length > 0 || hasSeveralMachines(page.state);
+  const sides = partitionOf(page.state);
+  const columnsMax = width ? Math.max(1, Math.floor(width / rem / PLACE.widthMin)) : all.length;
+  const evenColumns = Math.ceil(all.length / Math.ceil(all.length / columnsMax));
+  const columns = Math.min(columnsMax, Math.max(evenColumns, ...sides.map(({ names }) => names.length)));
+  const rows = seat(all, sides, columns);
+  const rowCount = rows.reduce((count, groups) => count + Math.ceil(groups.flat().length / columns), 0);
+  const hasLabels = sides.length > 0 || hasSeveralMachines(page.state);
   const placeHeight = PLACE.height + (hasLabels ? PLACE.label : 0);
   const [across, down] = [width / rem / columns / PLACE.width, height / rem / rowCount / placeHeight];
   const style = { fontSize: `${Math.max(1, Math.min(SCALE_MAX, across, down))}rem`, "--rows": String(rowCount), "--columns": String(columns) };
-  const rows = Array.from({ length: rowCount }, (_row, number) => all.slice(number * columns, (number + 1) * columns));
   return html`<div class="machines ${across < 1 ? "slim" : ""} ${down < 1 ? "low" : ""}" ref=${ref} style=${style}>
-    ${rows.map((roles) => html`<div class="rack"><${Frames} roles=${roles} standing=${standing} /></div>`)}</div>`;
+    ${rows.map((groups) => html`<div class="rack">${groups.map((roles) => html`<${Frame} roles=${roles} columns=${columns} standing=${standing} />`)}</div>`)}</div>`;
 }
 
 /** @param {{ standing?: Standing }} props */

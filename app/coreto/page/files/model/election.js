@@ -13,6 +13,8 @@ export const PRE_VOTE = 2;
 export const PROMISE = 3;
 export const FIRST_ENTRY = 4;
 export const ANNOUNCEMENT = 5;
+const CAUSE_SECONDS_MAX = 3; // longer than the timeout after which a silent coordinator is suspected
+const VOTING_SECONDS_MAX = 10;
 
 /** Why each running server is unfit to coordinate, the highest rank first. @param {State} state @param {Told[]} told */
 export function handicapsOf({ roles }, told) {
@@ -75,6 +77,19 @@ export function phaseMarks(events, now) {
 export function electionUpTo(events, last) {
   const earlier = events.slice(0, events.indexOf(last) + 1);
   return earlier.slice(earlier.findLastIndex(({ state, name, epoch }) => state === "coordinator" && (name !== last.name || epoch !== last.epoch)) + 1);
+}
+
+/**
+ * From the last cause of an election to its end; null if none of its steps is known. A story may begin much earlier,
+ * such as with the restart of a server that takes over half a minute later.
+ * @param {JournalEvent[]} events those of one story
+ */
+export function votingPeriod(events) {
+  const firstStep = events.findIndex((event) => phaseOf(event) > 0);
+  if (firstStep < 0) return null;
+  const { time: start } = events.slice(0, firstStep).findLast((event) => phaseOf(event) === 0) ?? events[firstStep];
+  const since = Math.max(start, events[firstStep].time - CAUSE_SECONDS_MAX);
+  return [since, events.findLast(({ time }) => time < since + VOTING_SECONDS_MAX)?.time ?? since];
 }
 
 /** When the trouble began. A pulled cable leaves no event, so then it is when the coordinator was last heard. @param {Story & { told: Told[] }} story */

@@ -3,7 +3,7 @@
 import { html, useEffect, useMemo, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { addListener } from "../frame/registry.js";
-import { storyAt } from "../model/election.js";
+import { storyAt, votingPeriod } from "../model/election.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { networkTexts } from "../texts/network.js";
 import { About } from "./dots.js";
@@ -26,9 +26,10 @@ export const hasDrawing = (kind) => !exported || kind in exported;
 /** The period of the election that the moment belongs to (live: the latest one), or null. */
 function electionPeriod() {
   const { at, live, history } = app.player;
-  const { times = [], winner = "" } = storyAt(history, at) ?? {};
-  const end = times.findLast((time) => time < times[0] + 10) ?? 0;
-  return winner && (live || at <= end) ? [times[0] - STORY_MARGIN, end + STORY_MARGIN] : null;
+  const story = storyAt(history, at);
+  const period = story?.winner ? votingPeriod(story.told.map(({ event }) => event)) : null;
+  if (!period || (!live && (at < period[0] - AROUND_SECONDS || at > period[1]))) return null;
+  return [period[0] - STORY_MARGIN, period[1] + STORY_MARGIN];
 }
 
 /** Says that the lanes show an election, and not the present. */

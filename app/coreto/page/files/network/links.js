@@ -22,7 +22,7 @@ function Cell({ source, target }) {
   const { rate, lost, delay } = total(flows);
   if (isBlocked(state, source, target)) return html`<td class="broken" title=${words.cut}>${isCramped() ? "✕" : words.cut}</td>`;
   const losses = lost > 0 && words.lost(Math.round(lost));
-  const text = losses && isCramped() ? html`<b title=${losses}>−${Math.round(lost)}</b>` : html`${rate > 0 && html`<b>${Math.round(rate)}</b>`}${delay > 0 && html` <span class="soft">${delay < 0.001 ? "<1" : Math.round(delay * 1000)} ms</span>`}${losses && ` ${losses}`}`;
+  const text = losses && isCramped() ? html`<b title=${losses}>−${Math.round(lost)}</b>` : html`${rate > 0 && html`<span><b>${Math.round(rate)}</b><span class="soft">/s</span></span>`}${delay > 0 && html` <span class="soft">${delay < 0.001 ? "<1" : Math.round(delay * 1000)} ms</span>`}${losses && ` ${losses}`}`;
   const isLink = flows.length > 0 || [source, target].every((name) => state.roles[name]?.kind === "server");
   return html`<td class=${lost ? "broken" : ""}>${canBreak() && isLink
     ? html`<button title=${words.cutLink(source, target)} onClick=${() => breakIt([`/partition ${source} -> ${target}`])}>${text}<span class="unseen">${words.cutLink(source, target)}</span></button>`

@@ -30,7 +30,7 @@ const en = {
   majority: "A majority is more than half:",
   /** On the arrow between two servers. */
   arrows: {
-    cut: "✂ cut", silent: "no reply", heartbeat: "heartbeats", asks: "“Is a coordinator alive?”", none: "“I can't reach one”", hears: "“Yes, it's alive”",
+    cut: "✂ cut", silent: "no reply", heartbeat: "heartbeats", asks: "“Is a coordinator alive?”", none: "“I see no coordinator”", hears: "“The coordinator is alive”",
     request: "“Promise me”", promise: "“I promise”", refusal: "“No”", noop: "“Store my noop”", stored: "“Stored”", announce: "“I'm in charge”",
   },
   promiseWith: (/** @type {number} */ index, /** @type {number} */ epoch) => `“I promise. My log ends with entry\u00a0${index}, epoch\u00a0${epoch}”`,
@@ -93,7 +93,7 @@ const pt = {
   ],
   majority: "Maioria é mais da metade:",
   arrows: {
-    cut: "✂ corte", silent: "sem resposta", heartbeat: "heartbeats", asks: "“Há coordenador ativo?”", none: "“Não alcanço nenhum”", hears: "“Sim, ainda há”",
+    cut: "✂ corte", silent: "sem resposta", heartbeat: "heartbeats", asks: "“Há coordenador ativo?”", none: "“Não vejo coordenador”", hears: "“O coordenador está ativo”",
     request: "“Prometa”", promise: "“Prometo”", refusal: "“Não”", noop: "“Guarde meu noop”", stored: "“Guardei”", announce: "“Eu coordeno”",
   },
   promiseWith: (index, epoch) => `“Prometo. Meu log termina na entrada\u00a0${index}, da época\u00a0${epoch}”`,
