@@ -70,6 +70,20 @@ class UnservedBot:
             return None
 
 
+class BotWithItsOwnBroker:
+    """Nothing is connected to that broker, so neither container has a known role."""
+
+    class World(UnservedBot.World):
+        interactive = ("broker-b",)
+
+        def through_broker(self, name, socket, envelope, frames, message):
+            if name != "bot-3":
+                return super().through_broker(name, socket, envelope, frames, message)
+            self.link(name, socket, "broker-b", "ROUTER", 5555)[0].send(*envelope, *frames)
+            del self.running[name]
+            return None
+
+
 class TopicTerminator:
     class World:
         def subscribe(self, name, topic):
@@ -98,8 +112,9 @@ def test_crash_during_a_fault_is_named_in_the_first_verdict():
     assert f"bot-1 | {TRACEBACK}" in first.lines
 
 
-def test_unserved_bot_is_wrong_and_its_silent_server_is_asked_about_once():
-    verdicts = verdicts_of(planted(UnservedBot, 2))
+@pytest.mark.parametrize("habit", [UnservedBot, BotWithItsOwnBroker])
+def test_unserved_bot_is_wrong_and_its_silent_server_is_asked_about_once(habit):
+    verdicts = verdicts_of(planted(habit, 2))
     assert verdicts["P4"].result == "wrong"
     assert "bot-3" in verdicts["P4"].cause
     assert len([rule for rule, verdict in verdicts.items() if verdict.result == "no verdict"]) <= 1

@@ -155,9 +155,9 @@ def _unless_skipped(conclusion: Conclusion) -> Conclusion:
     reason = _("The verdict depends on things the checker could not evaluate: {things}.", things=things)
     examples = [message for entry in decisive for message in entry.examples]
     others = [entry for entry in conclusion.skipped if not entry.could_change_verdict]
-    # With examples to read, the answer may differ from rule to rule.
-    blocked_by = "" if examples else things
-    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others, blocked_by=blocked_by)
+    are_all_programs = all(entry.programs for entry in decisive)
+    left_out = frozenset(name for entry in decisive for name in entry.programs if are_all_programs)
+    return _as_question(conclusion, reason, *examples[:EXAMPLES_MAX])._replace(skipped=others, left_out=left_out)
 
 
 def _as_question(conclusion: Conclusion, reason: str, *messages: Message) -> Conclusion:
@@ -257,15 +257,18 @@ def _relevant_log_lines(rule: SystemRule, conclusion: Conclusion, facts: Facts) 
 
 
 def _without_repeated_questions(conclusion_by_rule: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
-    """If the same skipped items leave several rules open, let the later rules depend on the first one."""
-    first_rules: dict[str, SystemRule] = {}
+    """Report each program that took no part in the chat under one rule. Later rules that are open only because of such
+    programs depend on that rule."""
+    reporting_rules: dict[str, SystemRule] = {}
     for rule, conclusion in conclusion_by_rule.items():
-        if not conclusion.blocked_by or conclusion.rows:
+        if not conclusion.left_out or conclusion.rows:
             continue
-        first_rule = first_rules.setdefault(conclusion.blocked_by, rule)
-        if first_rule is not rule:
-            conclusion_by_rule[rule] = conclusion._replace(needs=[*conclusion.needs, first_rule.number])
-            conclusion_by_rule[first_rule] = conclusion_by_rule[first_rule]._replace(is_cause=True)
+        if conclusion.left_out <= reporting_rules.keys():
+            needs = dict.fromkeys(reporting_rules[name].number for name in sorted(conclusion.left_out))
+            conclusion_by_rule[rule] = conclusion._replace(needs=[*conclusion.needs, *needs])
+        else:
+            reporting_rules = dict.fromkeys(conclusion.left_out, rule) | reporting_rules
+            conclusion_by_rule[rule] = conclusion._replace(is_cause=True)
     return conclusion_by_rule
 
 

@@ -26,6 +26,7 @@ from coreto.tools.check.rules.system.rule import (
     wrong,
 )
 from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.step_actions import REPLY_SECONDS
 from coreto.tools.check.system.steps import PERSON, SETTLE_SECONDS
 from coreto.tools.compose.plan import VISITOR
 
@@ -86,20 +87,25 @@ def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
 
 
 def _unserved_bots(facts: Facts) -> Conclusion | None:
-    """Detect bots that waited for long before any fault, and never got a reply although other bots did."""
-    until = min(facts.first_fault_time, facts.now) - SETTLE_SECONDS / 2
-    served = {name for name, calls in facts.bots.items() if any(call.reply for call in calls)}
-    unserved = {name: calls for name, calls in facts.bots.items() if name not in served and calls[0].time < until}
-    if not served or not unserved:
+    """Detect bots that sent a request well before any fault, and never got a reply although other bots did."""
+    # If nothing is behind its broker, a bot's role is unknown, but the tap has seen it wait.
+    stranded = {finding.names[0] for finding in facts.summary.findings if finding.code == "no_server"}
+    bots = facts.bots.keys() | stranded.intersection(facts.containers_without_role)
+    requests = [message for message in facts.direct_messages if message.sender in bots and message.pattern == "request"]
+    served = {request.sender for request in requests if request.number in facts.replies}
+    until = min(facts.first_fault_time - REPLY_SECONDS, min(facts.now, facts.end) - SETTLE_SECONDS / 2)
+    unanswered = [request for request in requests if request.sender not in served and request.time < until]
+    if not served or not unanswered:
         return None
-    sentence = _("These bots sent requests but never got a reply: {names}.", names=name_list(unserved))
-    first_request = unserved[min(unserved)][0].request
+    names = frozenset(request.sender for request in unanswered)
+    sentence = _("These bots sent requests but never got a reply: {names}.", names=name_list(names))
     if facts.crashes:  # perhaps of their server, which P1 asks about
-        return question(sentence, first_request, needs="P1")
-    received = {served_call.call for served_calls in facts.served_calls.values() for served_call in served_calls}
-    if any(received.isdisjoint(calls) for calls in unserved.values()):
-        return wrong(sentence, first_request, fix=_("connect a running server to the address that each bot uses"))
-    return fragile(sentence, first_request)
+        return question(sentence, unanswered[0], needs="P1")
+    heard_by_a_server = {one.call.request.sender for calls in facts.served_calls.values() for one in calls}
+    if names <= heard_by_a_server:
+        return fragile(sentence, unanswered[0])
+    fix = _("connect a running server to the address that each bot uses")
+    return wrong(sentence, unanswered[0], fix=fix)._replace(left_out=names)
 
 
 def _reply_never_arrives(facts: Facts) -> Conclusion | None:

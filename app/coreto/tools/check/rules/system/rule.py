@@ -40,6 +40,8 @@ class Skipped(NamedTuple):
     could_change_verdict: bool = False
     """If true, a passing result becomes "no verdict"."""
     examples: Sequence[Message] = ()
+    programs: frozenset[str] = frozenset()
+    """Their names, if they are programs."""
 
 
 class Conclusion(NamedTuple):
@@ -66,8 +68,8 @@ class Conclusion(NamedTuple):
     skipped: Sequence[Skipped] = ()
     """Items skipped in this run, in addition to those that the rule never examines."""
 
-    blocked_by: str = ""
-    """For no verdict: the skipped items, if the rule would pass without them."""
+    left_out: frozenset[str] = frozenset()
+    """The programs that took no part in the chat, if the rule would pass without them."""
 
     def skipping(self, *skipped: Skipped) -> Conclusion:
         """Return a copy with additional skipped entries, dropping those whose total is 0."""

@@ -24,7 +24,7 @@ def silent_programs(rule: SystemRule, facts: Facts) -> Iterator[Skipped]:
     failed = {name for name in relevant if _should_have_worked(facts, name)}
     idle = relevant - failed
     what = _("programs that took no part in the chat: {names}", names=name_list(failed))
-    yield Skipped(what, len(failed), could_change_verdict=True)
+    yield Skipped(what, len(failed), could_change_verdict=True, programs=frozenset(failed))
     yield Skipped(_("idle containers: {names}", names=name_list(idle)), len(idle))
 
 
