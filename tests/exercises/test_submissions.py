@@ -102,6 +102,12 @@ def test_student_with_two_different_solutions_gets_one_row_without_a_grade(first
     assert f"{Path('top', first)}, {Path('top', second)}" in anas.remark
 
 
+@pytest.mark.parametrize("caios", [RIGHT, OLDER, STARTER, "{\\rtf1"], ids=["same", "other", "starter", "unreadable"])
+def test_small_section_keeps_a_row_for_each_student(caios):
+    files = {"morning/ana.py": RIGHT, "morning/caio/lamport.py": caios, "evening/bia.py": RIGHT}
+    assert [entry.file.name for entry in entries_of(files)] == sorted(Path("top", name) for name in files)
+
+
 def test_student_gets_one_row_for_each_exercise_when_none_is_due():
     write_files(
         {"ana/a.py": RIGHT, "ana/b.py": RIGHT.replace("lamport", "berkeley"), "ana/c.py": STARTER, "bia.py": RIGHT}

@@ -8,14 +8,20 @@ from collections.abc import Callable, Collection
 from itertools import takewhile
 from pathlib import Path
 
-from coreto.exercises.class_download import is_in_backup_folder
+from coreto.exercises.class_download import BACKUP_FOLDER, BACKUP_SUFFIX, is_in_backup_folder
 from coreto.exercises.student_code.source_clues import declared_exercise, fingerprint
 from coreto.tools.check.classes.solution_files import ClassFile, Content
 from coreto.tools.check.classes.solution_projects import ProjectRules, has_backup_name
 
 SECTION_SIZE = 4
-"""A folder with this many different solutions to one exercise is a section of the class, whatever lies beside it."""
-_VERSION = re.compile(r"(?<![a-z])(v|vers(ion|[aã]o)|attempt|tentativa|draft|rascunho|final)(?![a-z])", re.IGNORECASE)
+"""A folder with this many students' names is a section of the class, whatever lies beside it."""
+_WORK_WORDS = re.compile(
+    r"(?<![a-z])(^[a-z]$|v|vers(ion|[aã]o)|attempt|tentativa|try|draft|rascunho|final|new|nov[oa]|first|second|other|outr[oa]"
+    r"|mine|my|meu|main|node|solution|solu[cç][aã]o|starter|src|lab|work|trabalho|proje[ct]+o?|parte?|slides|report"
+    r"|relat[oó]rio)(?![a-z])",
+    re.IGNORECASE,
+)
+"""Words that students put into the names of their own files and folders."""
 
 
 def choices_by_exercise(files: list[ClassFile], rules: ProjectRules, ours: Collection[Path]) -> list[list[ClassFile]]:
@@ -35,20 +41,20 @@ def choices_by_exercise(files: list[ClassFile], rules: ProjectRules, ours: Colle
     return [_likeliest(_preferring(group, lambda file: file.name not in backups), rules) for group in groups]
 
 
-def rival_count(files: list[ClassFile], rules: ProjectRules, ours: Collection[Path]) -> int:
-    """Return the most solutions to one exercise that may belong to different students."""
-    starters = [file.name for file in files if file.name in ours and rules.has_main_name(file)]
-    spares = {*_backups(files), *starters[:1]}
-    depth = common_depth([file.name for file in files])
-    rivals = [file for file in files if file.content is Content.NODE and file.name not in spares]
-    exercises = [_exercise_of(file) for file in rivals if not _VERSION.search(str(Path(*file.name.parts[depth:])))]
-    return max(map(exercises.count, set(exercises)), default=0)
+def _may_name_student(stem: str, rules: ProjectRules) -> bool:
+    return not (
+        BACKUP_FOLDER.fullmatch(stem)
+        or _WORK_WORDS.search(stem)
+        or any(starter in stem for starter in rules.starter_stems)
+    )
 
 
-def is_section(rivals: int, single_solution_count: int) -> bool:
-    """Whether a folder holds several students' solutions, and not one student's attempts. The more of its neighbours
-    have a single solution, the likelier it is that each folder is a student's."""
-    return rivals >= min(single_solution_count + 2, SECTION_SIZE)
+def is_section(names: Collection[str], rules: ProjectRules, student_folder_count: int) -> bool:
+    """Whether a folder with solutions under these names holds several students, and not one student's attempts. If
+    several of its neighbours are each one student's, it probably is too."""
+    stems = {BACKUP_SUFFIX.sub("", name.partition(".")[0]) for name in names}
+    count = sum(_may_name_student(stem, rules) for stem in stems)
+    return count >= (2 if student_folder_count < 2 else SECTION_SIZE) or len(stems) > 2 * SECTION_SIZE
 
 
 def _likeliest(files: list[ClassFile], rules: ProjectRules) -> list[ClassFile]:

@@ -28,7 +28,7 @@ from coreto.exercises.student_code.source_files import other_language_sentence
 from coreto.exercises.workers.class_verdicts import AMBIGUOUS
 from coreto.texts import _
 from coreto.tools.check.classes.archives import archive_ending
-from coreto.tools.check.classes.solution_choice import choices_by_exercise, common_depth, is_section, rival_count
+from coreto.tools.check.classes.solution_choice import choices_by_exercise, common_depth, is_section
 from coreto.tools.check.classes.solution_files import ClassFile, Content, in_order
 from coreto.tools.check.classes.solution_projects import (
     ProjectRules,
@@ -81,20 +81,11 @@ def roster(
     for root, files in files_by_root.items():
         if unnamed := [file for file in files if file.student is None]:
             submissions += download.guessed(root, unnamed, is_one_student=is_one_student)
-    entries = [entry for submission in submissions for entry in submission]
     if not is_one_student:  # for Gradescope, `only_submission` chooses
-        counts = [
-            rival_count([entry.file for entry in submission if entry.file], rules, download.ours)
-            for submission in submissions
+        submissions = [
+            _one_per_exercise(entries, rules, download.ours) for entries in _with_sections_split(submissions, rules)
         ]
-        single_count = counts.count(1)
-        entries = []
-        for submission, count in zip(submissions, counts, strict=True):
-            is_guessed = not any(entry.file and entry.file.student for entry in submission)
-            for own_entries in (
-                _by_subfolder(submission) if is_guessed and is_section(count, single_count) else [submission]
-            ):
-                entries += _one_per_exercise(own_entries, rules, download.ours)
+    entries = [entry for submission in submissions for entry in submission]
     return sorted(_without_loose_helpers(entries, rules), key=lambda entry: natural_sort_key(entry.name))
 
 
@@ -126,26 +117,23 @@ class _Download:
         self._is_project_folder = cache(lambda folder: rules.is_one_project(self._files_below[folder]))
 
     def named_by_platform(self) -> list[list[Entry]]:
-        """A row's `hand_in` names the entry of the class's folder that holds its file."""
+        """A row's `hand_in` is the same as without the platform's names: the entry that holds the row's file."""
         files_by_student: dict[Path, list[ClassFile]] = defaultdict(list)
         hand_ins: dict[str, Path] = {}
         for root, files in self._files_by_root.items():
-            for file in filter(lambda file: file.student, files):
-                assert file.student is not None
-                files_by_student[file.student].append(file)
-                entry = file.student.with_name(file.shown.parts[len(file.student.parts) - 1])
-                is_file = archive_ending(entry) or (entry == file.shown and file.content is not Content.EMPTY_FOLDER)
-                hand_ins[str(file.shown)] = _without_ending(entry) if is_file else entry
-            # In a section of the class, that is the section.
-            groups = _hand_ins(root, [file._replace(name=file.shown) for file in files], None, is_one_student=False)
-            if len(groups) > 1:
-                hand_ins |= {str(file.name): path for path, group in groups.items() for file in group}
+            for file in files:
+                if file.student:
+                    files_by_student[file.student].append(file)
+            on_disk = [file._replace(name=file.shown) for file in files]
+            folder = _students_folder([file for file in on_disk if file.content is Content.NODE], self._rules)
+            for path, group in _hand_ins(root, on_disk, folder, is_one_student=False).items():
+                hand_ins |= {str(file.name): path for file in group}
         submissions = []
         for files in map(in_order, files_by_student.values()):
             solutions = self._rules.solutions(files, reader_of(files, self._names))
-            entries = list(self._entries(hand_ins[str(files[0].shown)], files, solutions))
+            entries = self._entries(hand_ins[str(files[0].shown)], files, solutions)
             submissions.append(
-                [entry._replace(hand_in=hand_ins.get(entry.name, Path(entry.hand_in)).name) for entry in entries]
+                [entry._replace(hand_in=hand_ins.get(entry.name, Path()).name or entry.hand_in) for entry in entries]
             )
         return submissions
 
@@ -246,13 +234,24 @@ def _is_at_top(file: ClassFile, files: list[ClassFile]) -> bool:
     return all(other.name.is_relative_to(file.name.parent) for other in files)
 
 
-def _by_subfolder(entries: list[Entry]) -> list[list[Entry]]:
-    """Split a section of the class into its students."""
-    depth = common_depth([Path(entry.name) for entry in entries])
+def _with_sections_split(submissions: list[list[Entry]], rules: ProjectRules) -> Iterator[list[Entry]]:
+    """A subfolder of the class may be a section, with several students."""
+    solved = [entries for entries in submissions if any(entry.file for entry in entries)]
+    student_folder_count = sum(not is_section(_by_child(entries), rules, 0) for entries in solved)
+    for entries in submissions:
+        children = _by_child(entries)
+        is_guessed = not any(entry.file and entry.file.student for entry in entries)
+        yield from children.values() if is_guessed and is_section(children, rules, student_folder_count) else [entries]
+
+
+def _by_child(entries: list[Entry]) -> dict[str, list[Entry]]:
+    """Group entries by the first file or folder name in which their paths differ."""
+    paths = [Path(entry.name) for entry in entries]
+    depth = common_depth(paths)
     groups: dict[str, list[Entry]] = defaultdict(list)
-    for entry in entries:
-        groups[Path(entry.name).parts[depth]].append(entry)
-    return list(groups.values())
+    for entry, path in zip(entries, paths, strict=True):
+        groups["".join(path.parts[depth : depth + 1])].append(entry)
+    return groups
 
 
 def _one_per_exercise(entries: list[Entry], rules: ProjectRules, ours: Collection[Path]) -> list[Entry]:
@@ -353,5 +352,5 @@ def _what_was_found(files: list[ClassFile]) -> str:
     if other_language := other_language_sentence(file.name for file in files):
         return other_language
     if len(files) == 1 and files[0].content is Content.NO_NODE and not files[0].source.strip():
-        return _("{file} is empty.", file=files[0].name.name)
-    return _("No subclass of Node was found in: {files}.", files=name_list([file.name.name for file in files]))
+        return _("{file} is empty.", file=files[0].shown.name)
+    return _("No subclass of Node was found in: {files}.", files=name_list([file.shown.name for file in files]))
