@@ -64,8 +64,9 @@ def test_worker_reports_memory_sharing_as_shared_state():
     assert raised.value.failure.rule == "shared-state"
 
 
-def test_solution_that_differs_only_between_loads_is_not_accused():
-    outside = "import sys; LOADS = sys.board = getattr(sys, 'board', 0) + 1\nclass LamportClock("
+@pytest.mark.parametrize("check", ["pass", "assert LOADS == 1"])
+def test_solution_that_differs_only_between_loads_is_not_accused(check):
+    outside = f"import sys; LOADS = sys.board = getattr(sys, 'board', 0) + 1; {check}\nclass LamportClock("
     edits = {"class LamportClock(": outside, "self.clock = clock": "self.clock = clock; self.store(loads=LOADS)"}
     assert first_failure(solution_text("lamport", edits), range(2)) is None
 

@@ -5,13 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import chdir, contextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from tempfile import TemporaryDirectory
 
 _users_folders: list[Path] = []
 """The current folder before `working_in`, while that is in effect."""
 
 
 def new_scratch_folder() -> TemporaryDirectory[str]:
+    from tempfile import TemporaryDirectory  # slow to load, and a worker is given its folder
+
     return TemporaryDirectory(prefix="coreto-solution-", ignore_cleanup_errors=True)
 
 

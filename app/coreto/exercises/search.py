@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import zip_longest
+from itertools import chain, zip_longest
 
 from coreto.exercises.catalogue import EXERCISES, Exercise, unknown_exercise_sentence
 from coreto.exercises.engine.goal import LONG_HOLD_PERIOD, LONG_HOLD_SEED
@@ -131,15 +131,21 @@ class Search:
 
     def check_isolation(self, level: int, seeds: Sequence[int]) -> None:
         """Raise `FailureError` if the nodes communicate through memory in these seeds, which have passed."""
-        for seed in seeds:
-            for schedule in self.exercise.draw_schedules(level, seed):
-                judge = self.exercise.judge(schedule)
-                run = self._simulate(judge)
-                # Another run overwrites what this one left in any memory that loading the solution doesn't reset.
-                for other_seed in set(seeds) - {seed}:
-                    self._run(self.draw_schedule(level, other_seed))
-                if run.failure is None:
-                    check_nodes_alone(self.solution, judge, run, partial(self._run_copy, schedule))
+        schedules = zip_longest(*(self.exercise.draw_schedules(level, seed) for seed in seeds))
+        waiting_checks: list[Callable[[], None]] = []
+        # Each run is replayed only after another seed's run, which overwrites what it left in any memory that loading
+        # the solution doesn't reset.
+        for schedule in filter(None, chain.from_iterable(schedules)):
+            judge = self.exercise.judge(schedule)
+            run = self._simulate(judge)
+            if waiting_checks:
+                waiting_checks.pop()()
+            if run.failure is None:
+                waiting_checks.append(
+                    partial(check_nodes_alone, self.solution, judge, run, partial(self._run_copy, schedule))
+                )
+        for check in waiting_checks:
+            check()
 
     def test_seed(self, level: int, seed: int, is_repeated: bool = False) -> FailedRun | None:
         """Run the schedules of one seed, and shrink the first that fails. The result is independent of other seeds.

@@ -8,6 +8,7 @@ differently, it read something that another node had written.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from itertools import zip_longest
 from typing import Any
 
@@ -38,9 +39,10 @@ def check_nodes_alone(solution: Solution, judge: Judge, run: Run, rerun: Callabl
             steps_by_node[step.node].append(step)
     # A replay writes to the shared memory again, and may help the nodes after it. So the order alternates.
     for node in sorted(steps_by_node, reverse=judge.schedule.seed % 2 == 0):
-        with solution.loaded_again() as copy:
+        failure, is_faithful_copy = None, False
+        # A second load may fail or differ for another reason, such as the order of a set of classes.
+        with suppress(FailureError), solution.loaded_again() as copy:
             failure = _Replay(copy, judge, node).first_difference(steps_by_node[node])
-            # Two copies may differ for another reason, such as the order of a set of classes.
             is_faithful_copy = failure is None or _effects(rerun(copy)) == _effects(run)
         if not is_faithful_copy:
             failure = _Replay(solution, judge, node).first_difference(steps_by_node[node])

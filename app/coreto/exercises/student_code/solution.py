@@ -30,7 +30,7 @@ from coreto.exercises.student_code.debugging import Console, tagged_with_file
 from coreto.exercises.student_code.imports import UnavailableModuleError, import_function
 from coreto.exercises.student_code.module_loader import ModuleLoader, error_text
 from coreto.exercises.student_code.monitor import Monitor
-from coreto.exercises.student_code.process_state import process_restored
+from coreto.exercises.student_code.process_state import definitions_restored
 from coreto.exercises.student_code.rewrites import inserted_functions, rewrite
 from coreto.exercises.student_code.shared_state import Snapshot
 from coreto.exercises.student_code.source_clues import (
@@ -87,7 +87,7 @@ class Solution:
     @contextmanager
     def loaded_again(self) -> Iterator[Solution]:
         """Run the solution's files again, and yield that copy. It has its own modules, classes and variables."""
-        with process_restored((MODULE_NAME,)):
+        with definitions_restored((MODULE_NAME,)):
             twin = copy.copy(self)
             self.monitor.caches = {}
             twin._load()
