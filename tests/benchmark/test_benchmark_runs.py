@@ -88,7 +88,7 @@ def test_json_csv_and_svg_output_contain_the_same_results(tmp_path, jobs):
     assert "clients 8, window 64, size 100" in as_svg(figures)
 
 
-def test_bar_of_each_valid_case_is_as_high_as_its_median():
+def test_bar_height_matches_the_median_of_each_valid_case():
     runs = [(Run({"rate": value}, STATE),) for value in (50.0, 100.0)]
     figures = [Figure("publish", {"clients": place}, run) for place, run in enumerate(runs, 1)]
     void = Figure("publish", {"clients": 3}, (Run({"rate": 9.0}, STATE, "a message is lost"),))
@@ -103,7 +103,7 @@ def test_plot_without_measurements_is_empty():
 
 
 @pytest.mark.parametrize("successor", [Epoch(8, "a"), Epoch(7, "c")], ids=["next counter", "same counter"])
-def test_failover_ends_with_the_first_write_of_the_successor(successor):
+def test_failover_time_ends_at_the_new_coordinators_first_write(successor):
     killed = Epoch(7, "b")
     start = time.perf_counter()
     answered = []

@@ -131,7 +131,7 @@ def test_load_generator_never_has_more_open_requests_than_allowed(context):
     assert len(load.answered) == 30
 
 
-def test_latency_is_measured_with_the_fine_clock_if_the_monotonic_one_is_coarse(context, monkeypatch):
+def test_latency_uses_the_high_resolution_clock_if_the_monotonic_clock_is_coarse(context, monkeypatch):
     fine = time.monotonic
     monkeypatch.setattr(time, "monotonic", lambda: fine() * 64 // 1 / 64)  # as on Windows before Python 3.13
     with Answerer(context, good) as answerer:

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.processes
 
 @pytest.mark.parametrize("words", ["guide lab", "scenario list --json"])
 @pytest.mark.parametrize("unbuffered", ["", "1"])
-def test_command_ends_in_silence_if_nobody_reads_its_output(words, unbuffered):
+def test_command_exits_quietly_if_its_output_pipe_is_closed(words, unbuffered):
     reading, writing = os.pipe()
     os.close(reading)
     with os.fdopen(writing, "wb") as pipe:

@@ -73,7 +73,7 @@ def test_output_that_is_an_input_under_another_name_is_refused(words, flag, read
 
 
 @pytest.mark.parametrize(("words", "flag", "reader"), REPORTS, ids=label)
-def test_report_replaces_only_an_earlier_report_or_a_file_with_its_ending_outside_the_inputs(words, flag, reader):
+def test_report_overwrites_only_earlier_reports_or_non_input_files_with_the_same_extension(words, flag, reader):
     kind = flag.writes
     submissions = ["a.zip", "a.tar.gz", "ana.pdf", "check.toml", f"work/ana/data.{kind}"]
     files = dict.fromkeys([*submissions, f"stale.{kind}"], "text") | {"work/ana/__init__.py": "", "empty": ""}

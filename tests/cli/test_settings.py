@@ -43,12 +43,12 @@ def refusal(capsys, *arguments):
 
 
 @pytest.mark.parametrize("variable", ["CORETO_FROM", "CORETO_SURVIVOR"])
-def test_flag_with_another_inner_name_has_both_variables(monkeypatch, variable):
+def test_flag_with_a_different_internal_name_accepts_both_environment_variables(monkeypatch, variable):
     monkeypatch.setenv(variable, "s2")
     assert parse(["recover", "--new-cluster"]).survivor == "s2"
 
 
-def test_join_code_of_a_take_over_can_come_from_the_environment(monkeypatch):
+def test_takeover_join_code_can_come_from_the_environment(monkeypatch):
     key = make_key()
     monkeypatch.setenv("CORETO_JOIN", key.code)
     assert parse(["up", "--take-over", "127.0.0.1"]).lab_key == key
@@ -263,7 +263,7 @@ def test_data_that_an_earlier_version_stored_in_a_folder_named_tilde_is_still_us
 
 
 @pytest.mark.parametrize("command", [["export", "lines"], ["diagram"]])
-def test_channel_of_the_chat_does_not_filter_a_journal(write, monkeypatch, command):
+def test_chat_channel_setting_does_not_filter_a_journal(write, monkeypatch, command):
     write('channel = "geral"')
     monkeypatch.setenv("CORETO_CHANNEL", "geral")
     assert parse(["chat"]).channel == "geral"
@@ -272,14 +272,14 @@ def test_channel_of_the_chat_does_not_filter_a_journal(write, monkeypatch, comma
     assert parse([*command, "run.jsonl"]).channel == "outro"
 
 
-def test_table_sets_something_for_one_command_and_overrides_the_rest_of_the_file(write, capsys):
+def test_command_table_overrides_top_level_settings(write, capsys):
     write("servers = 5\n[bench]\nservers = 7\n[bot]\nrate = 2")
     bench = parse(["bench", "publish"])
     assert (parse(["up"]).servers, bench.servers, bench.rate, parse(["bot"]).rate) == (5, 7, 0, 2)
     assert capsys.readouterr().err == ""
 
 
-def test_setting_with_two_meanings_outside_a_table_gives_a_warning(write, capsys):
+def test_ambiguous_top_level_setting_gives_a_warning(write, capsys):
     write("rate = 2")
     assert parse(["bench", "publish"]).rate == 2
     assert "coreto.toml:1: rate: this setting applies to both `bench` and `bot`" in capsys.readouterr().err
@@ -293,20 +293,20 @@ def test_language_may_be_written_as_a_tag_or_a_name(write, wish, code):
     assert parse(["up"]).lang == choose_language(file_language(os.environ), {}) == code
 
 
-def test_no_break_space_and_underscore_are_read_as_meant(write):
+def test_non_breaking_space_and_underscore_are_accepted(write):
     write('user = "ana\u00a0maria"\nbase_port = 6000')
     options = parse(["up"])
     assert (options.user, options.base_port) == ("ana maria", 6000)
 
 
-def test_former_name_of_a_setting_still_sets_it(write, monkeypatch):
+def test_old_setting_name_still_works(write, monkeypatch):
     write('shape = "text"')
     assert (parse(["view"]).publications, parse(["up"]).publications) == ("text", None)
     monkeypatch.setenv("CORETO_SHAPE", "json")
     assert parse(["view"]).publications == "json"
 
 
-def test_settings_file_that_notepad_named_txt_gives_a_warning(write, capsys):
+def test_settings_file_saved_with_a_txt_extension_gives_a_warning(write, capsys):
     write("servers = 5", "coreto.toml.txt")
     assert parse(["up"]).servers == 3
     assert "rename it to coreto.toml" in capsys.readouterr().err
@@ -319,7 +319,7 @@ def test_flags_are_read_like_settings_if_the_shell_has_not_expanded_them(folder,
     assert (Path(options.data), options.lang) == (folder / "ana/aula", "pt")
 
 
-def test_path_that_the_systems_encoding_lacks_is_refused_with_the_cause(write, capsys, monkeypatch):
+def test_path_that_the_system_encoding_cannot_represent_gives_a_clear_error(write, capsys, monkeypatch):
     write('data = "lição"')
     monkeypatch.setattr(os, "fsencode", lambda path: os.fspath(path).encode("ascii"))
     assert "data: this system cannot use these characters" in refusal(capsys, "up")

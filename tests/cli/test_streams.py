@@ -26,14 +26,14 @@ def folder(tmp_path):
     return folder
 
 
-def test_question_without_an_input_is_not_answered(folder, monkeypatch, capsys):
+def test_question_gets_no_answer_without_stdin(folder, monkeypatch, capsys):
     monkeypatch.setattr(sys, "stdin", None)
     assert main(["reset", "--data", str(folder.path)]) == FAILED
     sys.stdin.close()
     assert "Nothing was changed" in capsys.readouterr().err
 
 
-def test_question_on_a_pipe_names_the_flag_for_scripts_and_waits_without_a_limit(folder, monkeypatch, capsys):
+def test_question_on_a_pipe_mentions_the_scripting_flag_and_waits_indefinitely(folder, monkeypatch, capsys):
     limits = []
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     monkeypatch.setattr(backup_and_recovery, "read_line", lambda _stream, seconds: limits.append(seconds) or "reset")
@@ -42,7 +42,7 @@ def test_question_on_a_pipe_names_the_flag_for_scripts_and_waits_without_a_limit
     assert limits == [math.inf]
 
 
-def test_command_runs_without_an_output(monkeypatch):
+def test_command_runs_without_stdout(monkeypatch):
     monkeypatch.setattr(sys, "stdout", None)
     assert main(["scenario", "list"]) == DONE
     sys.stdout.close()

@@ -57,16 +57,16 @@ def shown(language, monkeypatch, tmp_path):
     activate("en")
 
 
-def test_help_of_every_command_fits(shown):
+def test_every_commands_help_fits_the_terminal_width(shown):
     assert too_wide(line for path in EXAMPLES for line in shown(f"{path} --help")) == []
 
 
-def test_commands_without_a_cluster_fit(shown):
+def test_output_without_a_cluster_fits_the_terminal_width(shown):
     shutil.copy(JOURNAL, "journal.jsonl")
     assert too_wide(line for typed in (*examples("alone", "journal"), *FURTHER) for line in shown(typed)) == []
 
 
-def test_commands_about_a_running_and_a_stopped_cluster_fit(shown):
+def test_output_for_running_and_stopped_clusters_fits_the_terminal_width(shown):
     with LocalCluster(data="data") as cluster:
         port = cluster.broker.rpartition(":")[2]
         lines = [line for typed in examples("folder") for line in shown(typed, "--data", "data")]
@@ -81,12 +81,12 @@ def test_commands_about_a_running_and_a_stopped_cluster_fit(shown):
 @pytest.mark.parametrize(
     "typed", ["doctor", "selftest", "simulate --seeds 0-1", "tour --fast", "scenario run coordinator-killed"]
 )
-def test_slow_commands_fit(shown, typed):
+def test_output_of_slow_commands_fits_the_terminal_width(shown, typed):
     assert too_wide(shown(typed)) == []
 
 
 @pytest.mark.parametrize(("command", "further_title"), [("learn", "Raft"), ("guide", "JetStream")])
-def test_list_begins_with_one_screen_that_offers_the_rest(shown, command, further_title):
+def test_long_list_shows_one_screen_and_explains_how_to_see_the_rest(shown, command, further_title):
     lines = shown(command)
     assert len(lines) <= 22
     offered = lines[-1].rpartition("coreto ")[2].removesuffix("`.")

@@ -26,7 +26,7 @@ def joined(tmp_path, monkeypatch):
     return folder
 
 
-def test_founding_server_with_data_from_a_different_cluster_is_refused_and_not_told_to_wipe_it(joined):
+def test_founding_server_with_another_clusters_data_is_refused_without_suggesting_a_wipe(joined):
     finished = run("server", "--name", NAME, "--reference", NOWHERE, "--genesis", "3", "--lang", "en")
     assert finished.returncode == 1
     assert f"{joined} has another cluster" in finished.stderr

@@ -97,7 +97,7 @@ def test_time_and_lamport_clock_never_decrease_in_one_run(story):
         last[incarnation_of(event)] = event
 
 
-def test_send_event_contains_the_lamport_value_of_the_message(story):
+def test_send_event_contains_the_messages_lamport_timestamp(story):
     _said, events = story
     assert [e for e in events if isinstance(e, Sent) and e.message and e.clock != e.stamp] == []
 

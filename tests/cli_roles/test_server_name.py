@@ -40,7 +40,7 @@ def test_server_keeps_its_name_and_its_folder_in_another_network(start):
 
 
 @pytest.mark.parametrize("has_database", [False, True])
-def test_clone_of_an_image_whose_server_has_joined_nothing_has_its_own_name(start, has_database):
+def test_cloned_image_of_an_unjoined_server_gets_its_own_name(start, has_database):
     _name, folder = start("image")
     assert (folder.parent / server_name.NAME_FILE).read_text() == "image"  # as 0.8.0 leaves it
     if has_database:
@@ -51,7 +51,7 @@ def test_clone_of_an_image_whose_server_has_joined_nothing_has_its_own_name(star
     assert start("renamed") == clone
 
 
-def test_clone_of_a_server_that_has_joined_says_where_its_name_comes_from(start, monkeypatch):
+def test_clone_of_a_joined_server_explains_where_its_name_comes_from(start, monkeypatch):
     said = []
     monkeypatch.setattr(roles, "say", said.append)
     join(*start("image"))

@@ -84,7 +84,7 @@ def test_outer_token_ends_a_sleep_or_a_wait_of_an_inner_operation(wait):
         assert not pool.submit(cancellation.is_cancelled).result(), "the thread's next work is not affected"
 
 
-def test_token_ends_the_wait_for_a_shared_client_and_give_up_ends_the_current_request(mute):
+def test_token_cancels_waiting_for_a_shared_client_and_give_up_cancels_the_current_request(mute):
     token = new_cancel_token()
     with Client(address_of(mute), settings=PATIENT) as client, ThreadPoolExecutor() as pool:
         current = pool.submit(client.users)
@@ -97,7 +97,7 @@ def test_token_ends_the_wait_for_a_shared_client_and_give_up_ends_the_current_re
         assert isinstance(current.exception(STATE_SECONDS), GivenUpError)
 
 
-def test_stop_of_the_program_reaches_only_its_own_waits(monkeypatch):
+def test_stopping_a_program_cancels_only_its_own_waits(monkeypatch):
     monkeypatch.setattr(stop_request.TOKEN, "is_cancelled", True)
     cancellation.sleep(0)
     with pytest.raises(stop_request.StopRequested):

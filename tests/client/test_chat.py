@@ -43,7 +43,7 @@ def test_servers_are_listed_with_their_ranks(chat):
 
 
 @pytest.mark.parametrize("listed_count", [0, 2])
-def test_servers_that_the_reference_does_not_hear_are_found(chat, monkeypatch, listed_count):
+def test_servers_that_cannot_reach_the_reference_are_found(chat, monkeypatch, listed_count):
     wait_until(lambda: len(chat.members().listed) == 3, "all are listed")
     chat.directory.ask_servers(chat._context, [chat.address])
     rows = chat.servers()[:listed_count]
@@ -68,7 +68,7 @@ def test_publications_are_received_in_order(chat, fresh):
     assert all(message.confirmed for message in got)
 
 
-def test_subscriber_learns_every_change_of_its_channel_and_misses_no_message(chat, fresh):
+def test_subscriber_receives_every_channel_change_and_message(chat, fresh):
     user, channel, name = fresh("ana"), fresh("channel"), fresh("renamed")
     chat.login(user)
     chat.create_channel(channel, user)
@@ -158,7 +158,7 @@ def test_stopped_bot_ends_without_waiting_for_its_next_message(bot_client, fresh
     assert (thread.is_alive(), bot.sent) == (False, 1)
 
 
-def test_search_goes_on_where_a_server_has_stopped_until_it_reaches_the_oldest_message(chat, fresh, monkeypatch):
+def test_search_resumes_from_the_servers_cursor_until_the_oldest_message(chat, fresh, monkeypatch):
     monkeypatch.setattr("coreto.core.chat.search.WORK_MAX", 1)
     monkeypatch.setattr("coreto.core.chat.search.LOG_ENTRIES", 1)
     user, channel, shares = fresh("ana"), channel_of(chat, fresh), list[float]()
@@ -170,13 +170,13 @@ def test_search_goes_on_where_a_server_has_stopped_until_it_reaches_the_oldest_m
     assert shares, "one reply was enough, so this test shows nothing"
 
 
-def test_protected_name_has_only_its_own_code(chat, fresh):
+def test_protected_name_accepts_only_its_own_code(chat, fresh):
     user, code = fresh("ana"), new_code()
     chat.ask("protect", user=user, name_code=code)
     assert chat.is_protected(user)
     assert [chat.has_code(user, one) for one in (code, new_code())] == [True, False]
 
 
-def test_client_at_the_broker_has_no_entrance_and_its_clock_follows_the_replies(chat, fresh):
+def test_broker_client_has_no_entrance_and_updates_its_clock_from_replies(chat, fresh):
     reply = chat.login(fresh("ana"))
     assert (chat.entrance, chat.lamport >= reply["clock"]) == ("", True)

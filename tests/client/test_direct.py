@@ -77,19 +77,19 @@ def port_that_closes(times):
 @pytest.mark.parametrize(
     "call", [lambda *place: publish_direct(*place, [b"geral"]), lambda *place: ask_direct(*place, "list")]
 )
-def test_missing_key_is_named_although_the_first_connections_close_without_a_reason(context, monkeypatch, call):
+def test_missing_key_is_reported_even_if_the_first_connections_close_silently(context, monkeypatch, call):
     monkeypatch.setattr(direct_requests, "CONNECT_MS", 60_000)
     with port_that_closes(times=4) as address, pytest.raises(UnreachableError, match="requires the cluster key"):
         call(context, address)
 
 
-def test_nothing_counts_as_published_with_the_key_of_another_cluster(guarded, key):
+def test_publishing_with_another_clusters_key_fails(guarded, key):
     address = free_address()
     with inner_socket(guarded, zmq.XSUB, [address], "--xsub", key), pytest.raises(UnreachableError, match="closed"):
         publish_direct(guarded, address, [b"geral", b"oi"], key=make_key())
 
 
-def test_nothing_counts_as_published_at_a_port_that_only_accepts(context):
+def test_publishing_to_an_unresponsive_port_fails(context):
     """The port of a suspended proxy does that."""
     with socket.create_server(("127.0.0.1", 0)) as listener, pytest.raises(UnreachableError, match="No response"):
         publish_direct(context, f"tcp://127.0.0.1:{listener.getsockname()[1]}", [b"geral", b"oi"])
@@ -116,7 +116,7 @@ def test_request_to_a_program_with_an_old_zeromq_version_is_answered(context):
         thread.join()
 
 
-def test_reply_that_is_no_message_is_a_protocol_error(context):
+def test_malformed_reply_is_a_protocol_error(context):
     with bound_socket(context, zmq.REP, ["inproc://echo"], "--bind") as echo, ThreadPoolExecutor(1) as executor:
         answer = executor.submit(ask_direct, context, "inproc://echo", "status", timeout_ms=30_000)
         assert echo.poll(30_000)
@@ -126,6 +126,6 @@ def test_reply_that_is_no_message_is_a_protocol_error(context):
             answer.result()
 
 
-def test_address_whose_port_for_the_key_cannot_exist_is_explained(context, key):
+def test_too_high_port_gives_a_clear_error(context, key):
     with pytest.raises(UnreachableError, match=r"port in tcp://127\.0\.0\.1:65535 is too high"):
         ask_direct(context, "tcp://127.0.0.1:65535", "clock", key=key)

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.processes
 SECONDS = 30.0
 
 
-def test_chat_that_subscribes_after_the_first_machine_is_gone_still_receives():
+def test_subscribing_works_after_the_first_machine_is_gone():
     with LocalCluster() as cluster:
         chat = NetworkChat(broker=cluster.broker, proxy=cluster.proxy, reference=cluster.reference)
         with closing(chat):
@@ -40,7 +40,7 @@ def test_chat_that_subscribes_after_the_first_machine_is_gone_still_receives():
             assert chat.check_cluster().observations.broker == "silent"
 
 
-def test_one_server_yields_the_others():
+def test_client_discovers_all_servers_from_one():
     with running(plan()) as cluster:
         seeds = [free_address(), cluster.info()["servers"][0]["address"]]
         wait_until(
@@ -48,7 +48,7 @@ def test_one_server_yields_the_others():
         )
 
 
-def test_limit_for_a_wrong_address_does_not_end_the_search_among_known_servers(monkeypatch):
+def test_wrong_address_timeout_does_not_stop_the_search_among_known_servers(monkeypatch):
     with running(plan(servers=1)) as cluster:
         directory = Directory()
         wait_until(lambda: directory.ask_servers(cluster.context, [cluster.broker]), "a server answers")
@@ -57,7 +57,7 @@ def test_limit_for_a_wrong_address_does_not_end_the_search_among_known_servers(m
             assert client.status()["name"] == "s1"
 
 
-def test_killed_broker_in_this_process_is_left_without_waiting_for_its_reply():
+def test_client_leaves_a_killed_in_process_broker_without_waiting():
     never = Settings(broker_budget=10 * SECONDS, client_attempt=10 * SECONDS, client_deadline=SECONDS)
     with running(plan("inproc")) as cluster, Client(cluster.broker, context=cluster.context, settings=never) as client:
         client.login("ana")
@@ -78,14 +78,14 @@ def test_client_warns_once_when_another_cluster_answers_at_its_address(caplog):
     assert [record.message[:19] for record in caplog.records] == ["A different cluster"]
 
 
-def test_guessed_reference_does_not_lead_into_another_cluster():
+def test_guessed_reference_address_does_not_connect_to_another_cluster():
     with running(plan(servers=1)) as other:
         places = {"broker": free_address(), "proxy": free_address(), "reference": other.reference}
         with closing(NetworkChat(**places, is_reference_guessed=True)) as chat, pytest.raises(UnreachableError):
             chat.login("ana")
 
 
-def test_reads_are_linear_at_a_server_and_until_the_broker_has_seen_as_much(context):
+def test_reads_stay_linearizable_until_the_broker_catches_up_with_the_server(context):
     addresses = {"broker": free_address(), "server": free_address()}
     listed = write_server_list("c", "s1", {"s1": addresses["server"]})
     with ExitStack() as stack:
@@ -117,7 +117,7 @@ def test_reads_are_linear_at_a_server_and_until_the_broker_has_seen_as_much(cont
         assert read() == ("broker", None)
 
 
-def test_idle_connection_to_a_port_that_always_hangs_up_blocks_no_other_socket(context, monkeypatch):
+def test_port_that_keeps_disconnecting_does_not_block_other_sockets(context, monkeypatch):
     """A forwarded port does that while its cluster is down. A monitor's usual queue holds 2,000 events."""
     monkeypatch.setattr("coreto.net.sockets.RECONNECT_MS", 1)
     with socket.create_server(("127.0.0.1", 0)) as port:

@@ -106,7 +106,7 @@ def test_election_without_a_winner_returns_an_empty_name_in_time(broker, context
         assert result.result()["coordinator"] == ""
 
 
-def test_refused_retry_after_an_unknown_outcome_does_not_say_that_nothing_was_stored(broker, asking):
+def test_refused_retry_after_an_unknown_outcome_does_not_claim_nothing_was_stored(broker, asking):
     result = asking("publish", user="ana", channel="geral", message="oi")
     route, *_ = broker.next()
     broker.answer(route, status="erro", code="unknown", rule="unknown")
@@ -233,7 +233,7 @@ def test_client_can_be_closed_twice(asked):
         ("tcp://no port", False, False),
     ],
 )
-def test_which_listed_servers_a_client_connects_to(context, monkeypatch, address, is_named, is_entered):
+def test_client_connects_only_to_eligible_listed_servers(context, monkeypatch, address, is_named, is_entered):
     """127.0.0.99 stands for another computer."""
     monkeypatch.setattr(lines_module, "is_here", lambda host: host == "127.0.0.1")
     config = ConnectionConfig(
@@ -248,7 +248,7 @@ def test_which_listed_servers_a_client_connects_to(context, monkeypatch, address
         assert (len(connections.sockets) > before) == is_entered
 
 
-def test_owner_takes_back_a_name_that_was_given_to_another_device_and_tries_again(context, broker):
+def test_owner_reclaims_a_name_from_another_device_and_retries(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context) as client:
         result = executor.submit(client.ask, "login", user="ana", name_code="mine")
         asked = []
@@ -263,7 +263,7 @@ def test_owner_takes_back_a_name_that_was_given_to_another_device_and_tries_agai
 PATIENT = Settings(client_attempt=SECONDS, client_deadline=SECONDS)
 
 
-def test_unknown_outcome_without_a_sentence_is_a_timeout(context, broker):
+def test_unknown_outcome_without_a_description_is_a_timeout(context, broker):
     with ThreadPoolExecutor(1) as executor, Client(INSIDE, context=context, settings=PATIENT) as client:
         result = executor.submit(client.login, "ana")
         broker.answer(broker.next()[0], status="erro", code="unknown", final=True)
@@ -272,12 +272,12 @@ def test_unknown_outcome_without_a_sentence_is_a_timeout(context, broker):
     assert caught.value.code == "unknown"
 
 
-def test_address_that_only_zeromq_refuses_is_a_bad_argument():
+def test_address_rejected_by_zeromq_is_a_bad_argument():
     with Client("ipc://" + "long" * 100) as client, pytest.raises(ArgumentError, match="ipc://long"):
         client.users()
 
 
-def test_malformed_address_of_a_moved_broker_gives_way_to_the_first_one(context):
+def test_malformed_new_broker_address_falls_back_to_the_original(context):
     directory = Directory()
     directory.moved_roles = {"broker": "tcp://no port"}
     config = ConnectionConfig(free_address(), "", "broker", "float", directory)
@@ -289,7 +289,7 @@ def test_malformed_address_of_a_moved_broker_gives_way_to_the_first_one(context)
 
 
 @pytest.mark.parametrize("is_own", [False, True])
-def test_another_address_is_advised_only_if_the_cluster_has_not_given_this_one(is_own):
+def test_another_address_is_suggested_only_if_this_one_did_not_come_from_the_cluster(is_own):
     directory = Directory.of_servers({"s1": free_address()}) if is_own else Directory()
     with Client(free_address(), settings=QUICK, directory=directory) as client:
         client.is_command_line = True

@@ -57,7 +57,7 @@ class Scene:
 
 @pytest.mark.parametrize("is_local", [True, False])
 @pytest.mark.parametrize("channel_count", [1, 100])
-def test_poll_and_a_message_in_every_channel_each_take_one_fetch(channel_count, is_local):
+def test_poll_or_a_message_in_every_channel_needs_only_one_fetch(channel_count, is_local):
     scene = Scene(channel_count, is_local=is_local)
     poll = scene.call(0.0)
     assert (scene.exchange(0.0, poll=poll), scene.plan.is_complete(poll)) == (1, True)
@@ -75,7 +75,7 @@ def test_announced_message_is_fetched_while_a_routine_fetch_is_unanswered(knows_
     assert [message.topic for message in scene.state.unread] == ["c77"]
 
 
-def test_local_poll_asks_again_although_the_clock_has_not_moved():
+def test_local_poll_fetches_again_even_if_no_time_has_passed():
     scene = Scene(1, is_local=True)
     scene.exchange(0.0, poll=scene.call(0.0))
     scene.store(0, is_announced=False)
@@ -85,7 +85,7 @@ def test_local_poll_asks_again_although_the_clock_has_not_moved():
     assert len(scene.state.unread) == 1
 
 
-def test_poll_of_an_open_cluster_accepts_a_fetch_of_the_last_moment():
+def test_poll_on_an_open_cluster_reuses_a_very_recent_fetch():
     scene = Scene(100)
     scene.exchange(0.0, tail_poll_at=0.0)
     assert scene.plan.is_complete(scene.call(REMOTE_STALENESS))
@@ -107,7 +107,7 @@ def test_forged_hint_costs_one_fetch():
     assert [scene.exchange(now) for now in (0.0, 1.0)] == [1, 0]
 
 
-def test_long_backlog_of_one_channel_lets_the_message_of_another_pass():
+def test_backlog_in_one_channel_does_not_block_another():
     scene = Scene(2, is_local=True)
     for _number in range(5 * HISTORY_ROWS_MAX):
         scene.store(0)

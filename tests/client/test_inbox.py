@@ -104,7 +104,7 @@ def test_messages_from_before_the_subscription_are_not_received(world):
     assert world.numbers(1) == geral(6)
 
 
-def test_full_reader_loses_no_stored_message_and_is_told_of_skipped_ones(world, monkeypatch, caplog):
+def test_reader_with_a_full_queue_keeps_stored_messages_and_is_notified_of_skipped_ones(world, monkeypatch, caplog):
     monkeypatch.setattr("coreto.client.inbox.RECEIVED_MAX", 2)
     world.follow("geral")
     world.publish(item(3))
@@ -284,7 +284,7 @@ def test_publication_in_one_frame_is_received(world, encode):
     assert (world.got[0].message, world.got[0].confirmed) == ("oi", False)
 
 
-def test_reply_to_a_fetch_that_was_forgotten_is_ignored(world, monkeypatch):
+def test_reply_to_an_abandoned_fetch_is_ignored(world, monkeypatch):
     def next_route():
         wait_until(lambda: world.broker.poll(0), "a fetch")
         return world.broker.recv_multipart()[:-1]

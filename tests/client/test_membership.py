@@ -80,7 +80,7 @@ def test_server_list_with_an_outdated_coordinator_is_requested_again(context, se
 @pytest.mark.parametrize(
     ("name", "answer"), [("s5", "s5 is listed, but"), ("s6", "No server with the name or rank s6")]
 )
-def test_server_that_only_the_reference_hears_is_not_said_not_to_exist(context, serve, name, answer):
+def test_server_seen_only_by_the_reference_is_not_reported_as_unknown(context, serve, name, answer):
     servers = [listed("s2", 2, serve(MEMBERS)[0], coordinator=True), listed("s5", 5, NOWHERE)]
     with pytest.raises(RefusedError, match=answer):
         Membership(context, lambda: servers).promote(name)
@@ -175,7 +175,7 @@ def test_search_for_a_learner_continues_until_the_coordinator_lists_it(context, 
     assert Membership(context, look).find("s4")[0] == "s4"
 
 
-def test_learner_that_the_coordinator_has_not_heard_for_a_moment_is_promoted(context, serve, monkeypatch):
+def test_briefly_silent_learner_is_promoted(context, serve, monkeypatch):
     address, _asked = serve(MEMBERS)
     client = Membership(context, lambda: [listed("s2", 2, address, coordinator=True)])
     refusals = [RefusedError("", "bad_request", "learner_unknown")]
@@ -195,11 +195,11 @@ def test_reference_that_lists_no_addresses_is_named_as_the_cause(context):
 
 
 @pytest.mark.parametrize(("voters", "failures"), [((3,), 0), ((2, 1), 0), ((1, 1, 1), 1), ((1, 1, 1, 1, 1), 2)])
-def test_computers_that_may_fail_are_counted_for_the_worst_case(voters, failures):
+def test_tolerated_machine_failures_are_counted_for_the_worst_case(voters, failures):
     assert membership.may_fail({f"pc{number}": ["s"] * count for number, count in enumerate(voters)}) == failures
 
 
-def test_change_is_requested_although_the_coordinator_does_not_say_who_is_silent(monkeypatch):
+def test_change_is_requested_even_if_the_coordinator_does_not_report_silent_servers(monkeypatch):
     asked = []
 
     def ask_direct(_context, _address, service, **_data):
@@ -214,7 +214,7 @@ def test_change_is_requested_although_the_coordinator_does_not_say_who_is_silent
     assert asked == ["members", "status", "promote"]
 
 
-def test_running_server_is_not_called_unknown_while_nobody_coordinates(monkeypatch):
+def test_running_server_is_not_reported_as_unknown_while_there_is_no_coordinator(monkeypatch):
     without_coordinator = SimpleNamespace(data=MEMBERS | {"coordinator": "", "learners": []})
     monkeypatch.setattr(membership, "ask_direct", lambda *_arguments, **_data: without_coordinator)
     with pytest.raises(RefusedError) as caught:

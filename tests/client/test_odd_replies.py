@@ -24,24 +24,24 @@ def pager(reply):
 
 
 @pytest.mark.parametrize("messages", [7, ["oi"], [{"seq": "one"}]])
-def test_history_of_another_form_is_a_protocol_error(messages):
+def test_malformed_history_is_a_protocol_error(messages):
     with pytest.raises(ProtocolError, match="there did not send a valid history"):
         pager({"messages": messages}).history({"channel": "geral"}, 10)
     with pytest.raises(ProtocolError, match="there did not send a valid history"):
         read_page("there", SimpleNamespace(topic="geral", direct=False), {"messages": messages})
 
 
-def test_conversations_of_another_form_are_a_protocol_error():
+def test_malformed_conversations_are_a_protocol_error():
     with pytest.raises(ProtocolError, match="there did not send a valid list of conversations"):
         pager({"places": 7}).places({"user": "ana"}, with_omitted=False)
 
 
-def test_server_whose_topics_never_fit_is_not_asked_forever():
+def test_client_stops_asking_a_server_whose_topics_never_fit():
     with pytest.raises(ClientError, match="there"):
         pager({"channels": ["geral"], "topics": {"geral": "t" * LIST_BYTES_MAX}}).channel_details("topics")
 
 
-def test_list_of_servers_that_is_no_list_is_empty():
+def test_malformed_server_list_is_treated_as_empty():
     assert read_list(7) == []
 
 
@@ -58,14 +58,14 @@ def bot_whose_client_fails(method, error):
     return Bot(SimpleNamespace(**methods), "bot1", rate=10_000, messages=2)
 
 
-def test_bot_counts_failed_messages_and_goes_on():
+def test_bot_counts_failed_messages_and_continues():
     bot = bot_whose_client_fails("publish", TimedOutError("late", "unknown"))
     bot.run()
     assert (bot.sent, bot.failed) == (0, 2)
 
 
 @pytest.mark.parametrize("method", ["login", "create_channel"])
-def test_bot_that_is_refused_at_its_start_ends_with_the_refusal(method):
+def test_bot_refused_at_startup_raises_the_refusal(method):
     bot = bot_whose_client_fails(method, RefusedError("closed", "refused", "class_closed"))
     with pytest.raises(RefusedError) as caught:
         bot.run()
@@ -105,7 +105,7 @@ def test_server_of_another_cluster_at_a_known_address_is_not_listed(monkeypatch)
     assert (directory.ask_servers(None), directory.latest) == ([], ours)
 
 
-def test_refusal_for_another_reason_does_not_say_that_a_code_is_wrong():
+def test_unrelated_refusal_is_not_reported_as_a_wrong_code():
     def refuse(*_arguments, **_data):
         raise RefusedError("slow down", "busy", "too_fast")
 
@@ -117,7 +117,7 @@ def test_refusal_for_another_reason_does_not_say_that_a_code_is_wrong():
     ("rule", "key", "is_set"),
     [("clock_far", "key", True), ("class_closed", "key", True), ("clock_far", None, False), ("other", "key", False)],
 )
-def test_clock_that_only_the_teacher_may_set_is_set_with_the_key(monkeypatch, rule, key, is_set):
+def test_teacher_only_clock_can_be_set_with_the_key(monkeypatch, rule, key, is_set):
     def ask_direct(*_arguments, time, key=None, **_options):
         if key is None:
             raise RefusedError("no", "refused", rule)

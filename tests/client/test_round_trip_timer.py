@@ -22,30 +22,30 @@ def timer(trips):
     return timer
 
 
-def test_first_attempt_to_connect_is_a_round_trip(timer, trips):
+def test_first_connection_attempt_counts_as_a_round_trip(timer, trips):
     assert trips.worst == 1.0
 
 
-def test_later_attempt_to_connect_measures_nothing(trips):
+def test_later_connection_attempt_is_not_measured(trips):
     timer = RoundTripTimer(trips, 0.0)
     timer.on_event(zmq.EVENT_CONNECT_RETRIED, 1.0)
     timer.on_event(zmq.EVENT_CONNECTED, 2.0)
     assert trips.worst == 0.0
 
 
-def test_request_that_waited_for_the_handshake_is_timed_from_there(timer, trips):
+def test_request_timing_starts_after_the_handshake(timer, trips):
     timer.on_reply(b"early", 5.0)
     assert trips.worst == 2.0
 
 
 @pytest.mark.parametrize(("is_write", "worst"), [(False, 4.0), (True, 1.0)])
-def test_only_a_slow_read_shows_a_slow_network(timer, trips, is_write, worst):
+def test_only_slow_reads_indicate_a_slow_network(timer, trips, is_write, worst):
     timer.on_sent(b"slow", 10.0, is_write=is_write)
     timer.on_reply(b"slow", 14.0)
     assert trips.worst == worst
 
 
-def test_reply_that_nobody_read_for_a_while_measures_nothing(timer, trips):
+def test_reply_that_was_read_late_is_not_measured(timer, trips):
     timer.reset()
     timer.on_reply(b"early", 60.0)
     assert trips.worst == 1.0

@@ -57,7 +57,7 @@ def answer_fetches(broker):
     return channels
 
 
-def test_topics_of_an_open_cluster_with_older_servers_are_fetched_at_a_pace_and_may_be_a_moment_old(context, broker):
+def test_fetches_from_older_servers_in_an_open_cluster_are_throttled(context, broker):
     def fetched_at(now):
         driver.turn(now)
         return answer_fetches(broker)
@@ -70,7 +70,7 @@ def test_topics_of_an_open_cluster_with_older_servers_are_fetched_at_a_pace_and_
         assert not driver.is_complete(Call(start + 2.1 * REMOTE_STALENESS, 2))
 
 
-def test_proxy_at_the_loopback_of_another_computer_is_sought_at_the_brokers_host(context, monkeypatch):
+def test_remote_loopback_proxy_address_is_replaced_by_the_brokers_host(context, monkeypatch):
     """127.0.0.1 stands for the other computer, and 127.0.0.9 for its loopback."""
     monkeypatch.setattr(subscription_driver, "is_network_address", lambda _address: True)
     with (
@@ -83,7 +83,7 @@ def test_proxy_at_the_loopback_of_another_computer_is_sought_at_the_brokers_host
             assert receive_all(proxy, 1) == [[b"\x01one"]]
 
 
-def test_nothing_is_fetched_while_a_page_of_another_thread_is_unread(context, broker):
+def test_fetching_pauses_while_another_thread_has_an_unread_page(context, broker):
     state = state_of("one")
     state.unread.append("message")
     with driver_of(context, state) as driver:
@@ -110,7 +110,7 @@ class HeldDriver:
         pass
 
 
-def test_thread_that_fetches_does_not_hold_up_a_poll_or_the_event_loop(context):
+def test_fetching_thread_does_not_block_polls_or_the_event_loop(context):
     async def read_in_a_task():
         task = asyncio.ensure_future(anext(messages))
         for _step in range(5):
@@ -136,7 +136,7 @@ def test_closed_error_of_a_cancelled_caller_ends_its_wait(context):
         run_cancellable(messages.receive, token)
 
 
-def test_kept_traceback_of_an_interrupted_close_keeps_no_socket(context):
+def test_traceback_of_an_interrupted_close_does_not_keep_sockets_open(context):
     class Sockets:
         def close(self):
             if not references:

@@ -64,7 +64,7 @@ def contains(new, old):
     return new[: len(old)] == old or sorted(new) == sorted(old) if isinstance(old, list) else new == old
 
 
-def test_each_released_number_still_means_its_demand():
+def test_released_requirement_numbers_keep_their_meaning():
     rules = ALL_RULES | SYSTEM_RULES
     assert {number: "".join(rules[number].demands[:1]) for number in RELEASED["rules"]} == RELEASED["rules"]
 
@@ -81,7 +81,7 @@ def test_list_of_rules_keeps_its_keys(capsys):
     assert list(departures(json.loads(capsys.readouterr().out), RELEASED["list"])) == []
 
 
-def test_released_record_is_judged_again_into_the_released_keys_and_files(tmp_path, capsys):
+def test_rechecking_a_released_record_gives_the_released_keys_and_files(tmp_path, capsys):
     shutil.copy(RECORD, tmp_path / "system.record")
     assert main(["check", "system", str(tmp_path), "--json"]) == 1
     data = json.loads(capsys.readouterr().out)
@@ -103,7 +103,7 @@ def table(**how):
     [({}, {"C": 17, "S": 13, "R": 4, "P": 33}, len(EVERY_RULE)), ({"older": True}, {"C": 16, "S": 13, "R": 4}, None)],
     ids=["4b4d2ac1", "048bf916"],
 )
-def test_columns_of_a_class_keep_their_places_and_new_ones_are_appended(how, counts, points):
+def test_class_csv_columns_keep_their_order_and_new_ones_are_appended(how, counts, points):
     rules = [f"{letter}{number + 1}" for letter, count in counts.items() for number in range(count)]
     columns = ["group", *rules, "wrong", "fragile", "points", "note"]
     columns += ["points_min", "points_max", "points_total", "open", "teacher"]

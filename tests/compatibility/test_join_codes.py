@@ -20,7 +20,7 @@ def test_key_file_of_a_release_gives_the_same_key_and_code(tmp_path, code):
 
 
 @pytest.mark.parametrize("code", PUBLIC_KEYS)
-def test_code_that_is_cut_or_mistyped_is_refused(code):
+def test_truncated_or_mistyped_code_is_refused(code):
     cut = [code[:end] for end in range(len(code))]
     mistyped = [code[:place] + "ab"[code[place] == "a"] + code[place + 1 :] for place in range(len(code))]
     for wrong in (*cut, *mistyped):

@@ -119,7 +119,7 @@ def test_lesson_of_format_4_keeps_its_meaning():
     assert (lesson.challenge.facts, lesson.onward) == ((Fact("author", "caio"),), ("Escreva um servidor.",))
 
 
-def test_words_of_format_4_stay_notes_in_format_3():
+def test_format_4_keywords_are_treated_as_notes_in_format_3():
     plan = read_plan("a.md", "<!-- lesson format 3 -->\n# T\n### C\n**Log.** R\n\n**Bytes.** N\n## What next\n- M")
     assert (plan.lesson.cards[0].lens, plan.lesson.onward) == ("log", ())
     assert [text for _line, text in plan.notes] == ["**Bytes.** N", "M"]
@@ -130,7 +130,7 @@ def test_progress_of_format_1_keeps_its_meaning(tmp_path):
     assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("first-chat", "failover"), ("failover",))
 
 
-def test_saved_guide_has_the_paths_of_every_release_and_the_links_of_a_moved_page_work(tmp_path):
+def test_saved_guide_keeps_released_paths_and_links_in_moved_pages_work(tmp_path):
     assert run("guide", "--save", tmp_path).returncode == 0
     released = (FILES / "guide-paths.txt").read_text("utf-8").split()
     assert len(released) > 300
@@ -142,12 +142,12 @@ def test_saved_guide_has_the_paths_of_every_release_and_the_links_of_a_moved_pag
     assert (tmp_path / "lessons/pt/clocks.txt").read_bytes() == (tmp_path / "pt/lessons/clocks.txt").read_bytes()
 
 
-def test_name_of_a_merged_page_opens_the_chapter_that_has_its_subject():
+def test_merged_page_name_opens_the_chapter_that_replaced_it():
     assert "coreto tap project/" in json.loads(run("guide", "tap", "--json").stdout)["text"]
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_every_released_name_of_a_chapter_opens_its_page_or_the_one_with_its_subject(language):
+def test_every_released_chapter_name_opens_its_page_or_its_replacement(language):
     """A line of the list has a name and its page in 0.7.0; for a merged page also words that its subject needs."""
     pages = documents()
     all_chapters = list(chapters(pages, language))
@@ -161,7 +161,7 @@ def test_every_released_name_of_a_chapter_opens_its_page_or_the_one_with_its_sub
             assert chapter.path == f"{language}/{page}"
 
 
-def test_steps_of_learn_keep_the_numbers_that_a_release_gave_them():
+def test_learn_steps_keep_their_released_numbers():
     steps = json.loads(run("learn", "--json", "--lang", "en").stdout)["steps"]
     numbers = {step["number"]: step["command"] for step in steps}
     assert [numbers[number] for number in (1, 2, 7, 8, 21, 24, 29)] == [

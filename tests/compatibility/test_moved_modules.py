@@ -23,7 +23,7 @@ RELEASED_NAMES = [
 """The public classes and functions of the releases. A line of the file has a module, and then its names."""
 
 
-def test_every_released_path_gives_the_same_module_as_todays_path():
+def test_every_released_path_imports_the_current_module():
     for name in (name for name in RELEASED if name != "coreto"):
         current = "coreto." + current_path(name.removeprefix("coreto."))
         assert importlib.import_module(name) is importlib.import_module(current)
@@ -63,7 +63,7 @@ print(loaded())
     assert printed.split() == ["finder,former_paths", "finder,former_names,former_paths"]
 
 
-def test_former_name_gives_todays_object_and_is_not_used_for_another():
+def test_old_name_resolves_only_to_its_current_object():
     for path, names in RENAMED.items():
         module = importlib.import_module(f"coreto.{path}")
         for former_name in names:

@@ -63,7 +63,7 @@ def test_folder_of_the_release_0_3_0_keeps_its_names_and_codes(new_cluster, tmp_
         assert cluster.end() == 0
 
 
-def test_code_that_the_prompt_of_0_3_0_has_stored_is_found(tmp_path, monkeypatch):
+def test_code_stored_by_the_0_3_0_prompt_is_found(tmp_path, monkeypatch):
     monkeypatch.setattr(socket, "gethostname", lambda: "laptop")
     (tmp_path / "4745e0aaaad8eead77f799962a3b27d1.code").write_text(CODE, "ascii")
     assert SavedCodes(tmp_path).code_of("ana") == CODE

@@ -44,7 +44,7 @@ def test_empty_dialect_is_accepted_with_a_warning(folder, capsys):
     assert capsys.readouterr().err == "The dialect mine.toml is empty, so it translates nothing.\n"
 
 
-def test_dialect_with_an_entry_that_translates_nothing_needs_the_flag(folder, capsys):
+def test_dialect_with_an_ineffective_entry_needs_the_flag(folder, capsys):
     (folder / "mine.toml").write_text("[requests.keys]\napelido = 'user'\nidade = 'age'\n")
     with pytest.raises(SystemExit):
         parse(["up", "--dialect", "mine.toml"])
@@ -67,7 +67,7 @@ def test_service_has_no_page_with_the_flag(new_cluster):
     assert "#k=" not in json.dumps(cluster.ready)
 
 
-def test_log_of_a_service_names_the_page_without_the_key_of_the_teacher():
+def test_service_log_shows_the_web_address_without_the_teachers_key():
     with start("up", "--no-repl", "--ephemeral", "--servers", "1", "--base-port", str(free_base_port())) as service:
         try:
             line = next(line for line in service.stderr if "http://" in line)
@@ -79,7 +79,7 @@ def test_log_of_a_service_names_the_page_without_the_key_of_the_teacher():
 
 
 @pytest.mark.parametrize("flags", [(), ("--processes",)])
-def test_change_of_a_channel_is_told_in_numbered_messages_with_the_flag(new_cluster, context, tmp_path, flags):
+def test_flag_reports_channel_changes_as_numbered_messages(new_cluster, context, tmp_path, flags):
     """A window of 048bf916 marks every publication without a number as not confirmed."""
     cluster = new_cluster("--data", tmp_path / "data", "--servers", "1", "--older-forms", *flags)
     cluster.begin()

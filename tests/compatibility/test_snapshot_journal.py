@@ -15,7 +15,7 @@ def test_journal_of_version_4_keeps_the_steps_of_a_snapshot(tmp_path):
     assert (header.version, steps) == (4, [("begun", "s2", 13), ("installed", "s2", 19)])
 
 
-def test_journal_of_version_5_keeps_why_tables_were_discarded(tmp_path):
+def test_version_5_journal_keeps_the_reason_for_discarding_tables(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-5.jsonl.xz").read_bytes()))
     header, events = read_journal(path)

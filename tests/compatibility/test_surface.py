@@ -39,7 +39,7 @@ def test_every_released_json_key_is_still_printed():
     assert sorted(released - set(observed())) == []
 
 
-def test_every_released_exit_status_column_and_key_of_commands_on_files_is_the_same():
+def test_file_commands_keep_their_released_exit_statuses_columns_and_keys():
     released = {line for line in RELEASED if line.startswith("files ")}
     assert len(released) > 100
     assert sorted(released - set(on_files())) == []

@@ -22,7 +22,7 @@ def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
     assert "≈ tick" in draw_text(events)
 
 
-def test_journal_of_version_3_keeps_what_its_messages_are_for(tmp_path):
+def test_version_3_journal_keeps_message_purposes(tmp_path):
     path = tmp_path / "journal.jsonl"
     path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-3.jsonl.xz").read_bytes()))
     header, events = read_journal(path)

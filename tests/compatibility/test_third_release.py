@@ -46,7 +46,7 @@ def test_journal_is_read_and_drawn_whole(tmp_path):
     assert "s3" in ran("diagram", journal, "--around", "kill")
 
 
-def test_edition_keeps_what_it_changes():
+def test_released_edition_file_keeps_its_overrides():
     edition = read_edition(str(FILES / "edition-4b4d2ac1.toml"))
     assert (edition.numbers.heartbeat_messages, edition.demands["election"].part) == (20, 5)
     assert "display" not in edition.demands

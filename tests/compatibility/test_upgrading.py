@@ -67,7 +67,7 @@ def test_recovery_keeps_the_old_files_in_their_format(data):
 
 
 @pytest.mark.parametrize("name", FOLDERS)
-def test_upgrade_keeps_the_best_server_as_it_was_and_says_so_once(name, tmp_path):
+def test_upgrade_backs_up_the_best_server_and_reports_it_once(name, tmp_path):
     before = contents(unpacked(name, tmp_path / "untouched"))
     data = unpacked(name, tmp_path)
     (said,) = upgraded(data)
@@ -79,7 +79,7 @@ def test_upgrade_keeps_the_best_server_as_it_was_and_says_so_once(name, tmp_path
     assert upgraded(data) == []
 
 
-def test_server_on_its_own_keeps_a_way_back_until_it_is_wiped(data, tmp_path):
+def test_standalone_server_keeps_its_upgrade_backup_until_it_is_wiped(data, tmp_path):
     alone = shutil.copytree(data / "servers/s1", tmp_path / "alone")
     assert len(upgraded(alone)) == 1
     assert read_manifest(alone / "before-upgrade-6").single
@@ -87,7 +87,7 @@ def test_server_on_its_own_keeps_a_way_back_until_it_is_wiped(data, tmp_path):
     assert list(alone.rglob("server.db")) == []
 
 
-def test_interrupted_upgrade_goes_on_and_keeps_its_backup(data, tmp_path):
+def test_interrupted_upgrade_resumes_and_keeps_its_backup(data, tmp_path):
     old = shutil.copytree(data / "servers/s2", tmp_path / "s2")
     upgraded(data)
     kept = contents(data / "before-upgrade-6")
@@ -107,7 +107,7 @@ def test_nothing_is_upgraded_if_the_backup_cannot_be_written(data, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["erase ofensa", "reset"])
-def test_backup_of_the_upgrade_keeps_no_text_that_must_go(data, command, monkeypatch):
+def test_upgrade_backup_does_not_keep_erased_text(data, command, monkeypatch):
     upgraded(data)
     terminal = SimpleNamespace(isatty=lambda: True, readline=lambda: command.split()[0])
     monkeypatch.setattr("sys.stdin", terminal)

@@ -74,7 +74,7 @@ def test_new_role_takes_over_a_high_value_from_its_cluster():
     assert clock.send() == CLOCK_MAX - 9
 
 
-def test_client_cannot_use_up_the_clock_with_many_messages():
+def test_client_cannot_exhaust_the_clock_with_many_messages():
     clock = Lamport()
     for _ in range(10_000):
         clock.receive_external(clock.value + CLOCK_AHEAD_MAX)

@@ -35,12 +35,12 @@ def follower(host="old", first=OLD, *, has_broker=True):
     return FirstMachineFollower(host, first, 0.0, has_broker=has_broker)
 
 
-def test_t1_take_over_outbids_the_newest_generation_and_remembers_the_replaced_machines():
+def test_t1_takeover_exceeds_the_newest_generation_and_remembers_replaced_machines():
     first = next_with_key(survey(a=OLD, b=NEW, learner=KEYLESS), KEY, BLANK, "x")
     assert (first.generation, first.replaced) == ((4, "x"), ("old", "new"))
 
 
-def test_t1_take_over_outbids_its_own_last_one_that_no_server_has_seen():
+def test_t1_takeover_exceeds_its_own_unseen_previous_generation():
     assert next_with_key(survey(a=OLD), KEY, NEW, "0").generation == (4, "0")
 
 
@@ -49,11 +49,11 @@ def test_t1_take_over_outbids_its_own_last_one_that_no_server_has_seen():
     [({"a": OLD, "learner": KEYLESS}, STUDENTS), ({"a": OLD, "b": KEYLESS, "c": KEYLESS}, KEY), ({}, KEY)],
     ids=["known only to a learner", "left by most voters", "no answer"],
 )
-def test_t1_key_that_is_not_the_labs_is_rejected(answers, key):
+def test_t1_wrong_lab_key_is_rejected(answers, key):
     assert next_with_key(survey(**answers), key, BLANK, "x") is None
 
 
-def test_t1_take_over_without_the_key_outbids_every_answer():
+def test_t1_takeover_without_the_key_exceeds_every_reported_generation():
     assert next_without_key(survey(a=OLD, learner=KEYLESS), BLANK, "x").generation == (10, "x")
 
 
@@ -78,7 +78,7 @@ def test_t2_call_corrects_a_wrong_address_in_the_command():
 
 
 @pytest.mark.parametrize(("has_broker", "host"), [(False, "new"), (True, "old")])
-def test_t3_command_that_names_a_replaced_machine_leads_to_the_successor_unless_a_broker_is_there(has_broker, host):
+def test_t3_replaced_machine_address_redirects_to_the_successor_unless_it_has_a_broker(has_broker, host):
     assert follower("old", NEW, has_broker=has_broker).host == host
 
 
@@ -86,7 +86,7 @@ def test_t3_greeting_of_a_replaced_machine_sends_the_server_to_the_successor():
     assert follower("old", NEW).on_greeting(OLD) == [Reconnect("new")]
 
 
-def test_t3_server_that_is_moved_by_hand_is_not_called_back_before_its_greeting():
+def test_t3_manually_moved_server_is_not_called_back_before_its_greeting():
     server = follower("keyless")
     assert server.on_call(OLD, 1.0) == []
     assert server.on_greeting(KEYLESS) == [StoreFirstMachine(KEYLESS)]
@@ -140,7 +140,7 @@ def test_t6_pause_between_rounds_grows_to_a_limit_until_something_changes():
     assert (claimant.first.generation, claimant.first.revision) == (OLD.generation, 1)
 
 
-def test_t7_machine_whose_file_was_deleted_does_not_step_down_for_itself():
+def test_t7_machine_with_a_deleted_file_does_not_yield_to_itself():
     claimant = Claimant(StoreFirstMachine(BLANK), KEY)
     claimant.on_address(NEW.host, NEW.base_port, NEW.client_rate)
     claimant.on_survey(survey(a=NEW), (), 0.0)
@@ -149,7 +149,7 @@ def test_t7_machine_whose_file_was_deleted_does_not_step_down_for_itself():
 
 @pytest.mark.parametrize("head_start", [0, 1, 5], ids="the copy is {} revisions ahead".format)
 @pytest.mark.parametrize("are_simultaneous", [False, True])
-def test_t8_machine_and_its_running_copy_settle_on_one_first_machine(head_start, are_simultaneous):
+def test_t8_machine_and_its_running_copy_agree_on_one_first_machine(head_start, are_simultaneous):
     descriptions = OLD, KEY.sealed(replace(OLD, host="laptop", revision=head_start))
     machines = [Claimant(StoreFirstMachine(first), KEY) for first in descriptions]
     for _round in range(5):
@@ -173,5 +173,5 @@ def test_t3_greeting_from_another_cluster_is_not_stored():
     assert follower().on_greeting(replace(KEYLESS, cluster="restored")) == []
 
 
-def test_text_of_a_teachers_key_has_only_its_public_half():
+def test_teachers_key_text_contains_only_the_public_key():
     assert repr(KEY) == "TeacherKey('teacher')"

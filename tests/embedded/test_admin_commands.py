@@ -20,7 +20,7 @@ def test_admin_tool_and_bots_work_and_end_with_the_cluster():
             cluster.execute("drop proxy clients 100%")
 
 
-def test_killed_servers_are_listed_and_the_cure_is_named():
+def test_killed_servers_are_listed_with_a_suggested_fix():
     with LocalCluster(2) as cluster:
         cluster.execute("kill all")
         assert [row["state"] for row in cluster.execute("servers")["rows"]] == ["killed", "killed"]

@@ -127,7 +127,7 @@ def test_polls_with_a_timeout_of_0_get_a_stored_message(ana, room):
     assert run(poll()).message == "oi"
 
 
-def test_no_watching_thread_gets_more_descriptors_than_select_takes(ana, room, monkeypatch, watchers):
+def test_watcher_threads_stay_within_the_select_descriptor_limit(ana, room, monkeypatch, watchers):
     assert async_wait.WATCHED_MAX < 512, "`select` takes no more on Windows, and the loop has one of its own"
     monkeypatch.setattr(async_wait, "WATCHED_MAX", 8)
 
@@ -140,7 +140,7 @@ def test_no_watching_thread_gets_more_descriptors_than_select_takes(ana, room, m
     assert [message.message for message in run(read(), LoopWithoutReaders)] == ["oi"] * 5
 
 
-def test_context_of_asyncio_is_refused_at_once(local):
+def test_asyncio_context_is_refused_immediately(local):
     with zmq.asyncio.Context() as context, pytest.raises(ArgumentError, match="Leave it out"):
         Client(local, context=context)
 

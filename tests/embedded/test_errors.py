@@ -26,7 +26,7 @@ from tests.support.ports import free_base_port
 pytestmark = pytest.mark.processes
 
 
-def test_deadline_that_is_no_number_is_named_at_once():
+def test_non_numeric_deadline_raises_immediately():
     with pytest.raises(ArgumentError, match="client_deadline"):
         Client("localhost:1", settings=Settings(client_deadline="3"))
 
@@ -55,18 +55,18 @@ def test_client_takes_a_cluster_or_an_address_without_a_scheme():
     ],
     ids=str,
 )
-def test_invalid_argument_of_a_client_is_named_at_once(arguments):
+def test_invalid_client_argument_raises_immediately(arguments):
     (name,) = arguments
     with pytest.raises(ArgumentError, match=f"`{name}`"):
         Client(**{"address": "localhost:5555"} | arguments)
 
 
 @pytest.mark.parametrize("address", ["tcp://[::1]:5555", "tcp://127.0.0.1:0;sala_1.lan:5555", "inproc://a", "ipc://a"])
-def test_address_that_zeromq_knows_is_kept(address):
+def test_valid_zeromq_address_is_unchanged(address):
     assert Client(address).address == address
 
 
-def test_invalid_argument_of_a_method_is_named_and_the_client_goes_on(local, ana, room):
+def test_invalid_method_argument_raises_and_leaves_the_client_usable(local, ana, room):
     for name, call in (
         ("text", lambda: ana.publish("ana", room, 7)),
         ("text", lambda: ana.message("ana", "ana", "x" * 100_000)),
@@ -91,7 +91,7 @@ def test_invalid_argument_of_a_method_is_named_and_the_client_goes_on(local, ana
 
 
 @pytest.mark.parametrize("service", ["publish", "message"])
-def test_unconfirmed_message_repeated_with_the_id_of_its_error_is_stored_once(ana, room, monkeypatch, service):
+def test_retry_with_the_errors_request_id_stores_the_message_once(ana, room, monkeypatch, service):
     target = room if service == "publish" else "ana"
     conversation = {"channel": room} if service == "publish" else {"user": "ana"}
     send = getattr(ana, service)
@@ -113,7 +113,7 @@ def test_unconfirmed_message_repeated_with_the_id_of_its_error_is_stored_once(an
     assert [message.id for message in ana.history(**conversation) if message.message == room] == [error.id]
 
 
-def test_unreachable_cluster_advises_an_argument_to_a_program_and_flags_at_the_prompt(monkeypatch):
+def test_unreachable_error_suggests_an_argument_in_the_api_and_flags_at_the_prompt(monkeypatch):
     monkeypatch.setattr("coreto.client.client.CONNECT_SECONDS", 0.0)
     nobody = f"tcp://127.0.0.1:{free_base_port()}"
     with Client(nobody) as client, pytest.raises(UnreachableError, match=r"another `address`\.$"):
@@ -125,7 +125,7 @@ def test_unreachable_cluster_advises_an_argument_to_a_program_and_flags_at_the_p
         chat.users()
 
 
-def test_advice_names_arguments_but_keeps_a_whole_command():
+def test_advice_uses_argument_names_but_leaves_full_commands_unchanged():
     advice = "Use --bind or --data, or run `coreto reset --data x` with --yes."
     assert with_arguments_for_flags(advice) == "Use `base_port` or `data`, or run `coreto reset --data x` with --yes."
 
@@ -146,7 +146,7 @@ def test_timeout_during_an_export_is_not_blamed_on_the_file(tmp_path):
         write_parts(tmp_path / "export.txt", pages())
 
 
-def test_every_error_is_in_the_package():
+def test_package_exports_every_error():
     errors = [name for name in coreto.client.__all__ if name.endswith("Error")]
     assert [getattr(coreto, name) for name in errors] == [getattr(coreto.client, name) for name in errors]
 
@@ -154,7 +154,7 @@ def test_every_error_is_in_the_package():
 @pytest.mark.parametrize(
     ("variable", "words"), [("CORETO_LANG", "deve ter um host"), ("LC_MESSAGES", "must be a host")]
 )
-def test_errors_are_english_unless_coretos_own_variable_says_otherwise(tmp_path, monkeypatch, variable, words):
+def test_errors_are_in_english_unless_coreto_lang_is_set(tmp_path, monkeypatch, variable, words):
     monkeypatch.delenv("CORETO_LANG", raising=False)
     monkeypatch.setenv(variable, "pt_BR")
     program = """

@@ -69,7 +69,7 @@ def test_folder_with_other_files_is_refused(tmp_path):
 
 
 @pytest.mark.parametrize("wrong", [{"servers": 0}, {"servers": 10}, {"servers": "3"}, {"base_port": 70_000}])
-def test_number_out_of_range_is_named(wrong):
+def test_out_of_range_number_gives_a_clear_error(wrong):
     with pytest.raises(ValueError, match=next(iter(wrong))):
         LocalCluster(**wrong)
 
@@ -84,7 +84,7 @@ def test_busy_port_is_an_error_only_if_it_was_chosen(local, monkeypatch):
         assert port_of(cluster) == free
 
 
-def test_own_sockets_reach_the_addresses(local, ana, room):
+def test_raw_sockets_can_connect_to_a_local_cluster(local, ana, room):
     with zmq.Context() as context, context.socket(zmq.SUB) as listener:
         listener.linger = 0
         listener.connect(local.proxy)
@@ -108,7 +108,7 @@ def test_log_lists_what_earlier_commands_have_done(local):
     assert len(local.execute("log 1")["rows"]) == 1
 
 
-def test_commands_know_the_users_messages_without_an_open_channel(local, ana, room):
+def test_commands_see_the_users_messages_without_an_open_channel(local, ana, room):
     ana.login("dora")
     ana.mark_place("dora", room, joined=True)
     ana.publish("ana", room, "needle")

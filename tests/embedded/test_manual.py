@@ -25,7 +25,7 @@ def examples(page):
 FIRST, BOT, FIXTURE, NOTEBOOK, ASYNCIO, POLLING = examples("docs/en/python.md")
 
 
-def test_example_of_the_readme_prints_its_message_and_leaves_no_file(tmp_path):
+def test_readme_example_prints_its_message_and_leaves_no_files(tmp_path):
     assert examples("README.md") == [FIRST]
     folder = tmp_path / "empty"
     folder.mkdir()
@@ -33,7 +33,7 @@ def test_example_of_the_readme_prints_its_message_and_leaves_no_file(tmp_path):
     assert not list(folder.iterdir())
 
 
-def test_bot_answers(local, ana):
+def test_bot_example_answers(local, ana):
     with subprocess.Popen([sys.executable, "-c", BOT, local.broker], stdout=subprocess.PIPE, text=True) as bot:
         try:
             assert bot.stdout
@@ -45,7 +45,7 @@ def test_bot_answers(local, ana):
             bot.kill()
 
 
-def test_fixture_passes(tmp_path, monkeypatch):
+def test_fixture_example_passes(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     (tmp_path / "test_chat.py").write_text(FIXTURE, "utf-8")
     assert "1 passed" in run_python(tmp_path, "-m", "pytest", "test_chat.py")
@@ -60,7 +60,7 @@ def test_asyncio_example_receives(tmp_path):
     assert sorted(run_python(tmp_path, "-c", ASYNCIO).splitlines()) == ["lab oi", "sala oi"]
 
 
-def test_polling_example_takes_what_is_waiting(tmp_path):
+def test_polling_example_receives_pending_messages(tmp_path):
     patient = "import coreto.client.subscription_driver as driver; driver.REPLY_GRACE = 60.0\n"
     assert run_python(tmp_path, "-c", patient + POLLING) == "0\n1\n2\n3 stored\n"
 
@@ -84,7 +84,7 @@ def test_example_of_the_clients_docstring_works_in_a_new_cluster_and_again(local
     assert [row.message for row in ana.history(channel="geral")] == ["oi", "oi"]
 
 
-def test_manual_needs_only_what_the_package_exports():
+def test_manual_uses_only_exported_names():
     page = (ROOT / "docs/en/python.md").read_text("utf-8")
     imported = ", ".join(re.findall(r"from coreto import (.+)", page)).split(", ")
     for name in {*imported, *re.findall(r"\bcoreto\.(\w+)", page)}:

@@ -95,7 +95,7 @@ def test_close_ends_the_request_of_another_thread():
         assert isinstance(waiting.exception(), ClosedError)
 
 
-def test_closed_client_with_a_given_context_connects_again(local, ana):
+def test_closed_client_with_a_shared_context_reconnects(local, ana):
     with zmq.Context() as context, Client(local.broker, context=context) as client:
         client.close()
         assert client.users() == ana.users()
@@ -139,7 +139,7 @@ def test_forked_child_uses_the_client_and_its_exit_leaves_the_unclosed_cluster_a
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="Windows has no fork")
-def test_forked_child_holds_neither_the_ports_nor_the_folder_but_keeps_its_own_socket(tmp_path):
+def test_forked_child_releases_the_ports_and_folder_but_keeps_its_own_socket(tmp_path):
     program = """
         import os, socket
         from coreto import LocalCluster

@@ -91,7 +91,7 @@ def test_messages_of_any_size_are_read_like_a_list(ana, patient_polls, sizes):
         assert texts_of(asyncio.run(awaited(subscription, len(texts_to_receiver)))) == texts_to_receiver
 
 
-def test_limit_above_the_maximum_of_a_reply_is_kept(ana, room):
+def test_limit_larger_than_one_reply_is_honoured(ana, room):
     texts = [f"w{number}" for number in range(HISTORY_ROWS_MAX + 20)]
     for text in texts:
         ana.publish("ana", room, text)
@@ -175,7 +175,7 @@ def test_topics_that_do_not_fit_into_a_reply_are_all_returned(ana, monkeypatch):
     assert ana.topic_authors() == dict.fromkeys(topics, "ana")
 
 
-def test_list_of_names_without_an_end_is_an_error():
+def test_endless_list_of_names_is_an_error():
     pager = Pager(lambda _service, _query: {"users": ["ana"], "more": True}, "tcp://127.0.0.1:5555")
     with pytest.raises(ProtocolError, match="too long"):
         pager.names("users")

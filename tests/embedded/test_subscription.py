@@ -50,7 +50,7 @@ def test_poll_gets_each_stored_message_at_once(local, room, through, patient_pol
             assert idle(messages, 0) == "No message has arrived in 0 s."
 
 
-def test_poll_gets_a_message_that_a_paused_proxy_holds_back(local, ana, room, patient_polls):
+def test_poll_gets_a_message_while_the_proxy_is_paused(local, ana, room, patient_polls):
     messages = ana.subscribe(channel=room)
     idle(messages)
     local.execute("pause proxy")
@@ -61,7 +61,7 @@ def test_poll_gets_a_message_that_a_paused_proxy_holds_back(local, ana, room, pa
         local.execute("restart proxy")
 
 
-def test_polls_of_a_stopped_cluster_wait_only_once_and_say_that_it_is_silent(tmp_path, caplog, monkeypatch):
+def test_polling_a_stopped_cluster_waits_once_and_reports_no_response(tmp_path, caplog, monkeypatch):
     port = free_base_port()
     with Client(f"localhost:{port}", settings=Settings(client_deadline=SECONDS)) as client:
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:
@@ -84,7 +84,7 @@ def test_polls_of_a_stopped_cluster_wait_only_once_and_say_that_it_is_silent(tmp
     assert "is not serving" not in caplog.text
 
 
-def test_several_channels_begin_where_after_says_and_outlast_the_deletion_of_one(ana, room, patient_polls):
+def test_multi_channel_subscription_honours_after_and_survives_a_deletion(ana, room, patient_polls):
     other = ana.create_channel(f"{room}-2", "ana")["channel"]
     for channel in (room, other, room, other):
         ana.publish("ana", channel, "old")
@@ -103,7 +103,7 @@ def test_several_channels_begin_where_after_says_and_outlast_the_deletion_of_one
     idle(messages, 0)
 
 
-def test_many_channels_take_as_few_requests_as_one(ana, room, monkeypatch, patient_polls):
+def test_many_channels_need_no_more_requests_than_one(ana, room, monkeypatch, patient_polls):
     monkeypatch.setattr("coreto.client.subscription_driver.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.subscription_driver.TAIL_POLL", 1e12)
     channels = [ana.create_channel(f"{room}-{number}", "ana")["channel"] for number in range(20)]
@@ -196,7 +196,7 @@ def test_hidden_message_arrives_without_its_text(local, ana, room):
     assert [message] == ana.history(channel=room)
 
 
-def test_impossible_subscription_is_refused_at_once(ana, room):
+def test_invalid_subscription_is_refused_immediately(ana, room):
     for arguments, kind, cause in (
         ({}, ValueError, "one of the two"),
         ({"channel": room, "user": "ana"}, ValueError, "one of the two"),
@@ -213,7 +213,7 @@ def test_impossible_subscription_is_refused_at_once(ana, room):
             ana.subscribe(**arguments)
 
 
-def test_subscription_outlasts_a_restart_but_refuses_another_cluster(tmp_path, caplog):
+def test_subscription_survives_a_restart_but_refuses_another_cluster(tmp_path, caplog):
     port = free_base_port()
     with Client(f"tcp://127.0.0.1:{port}", settings=Settings(client_deadline=3)) as client:
         with LocalCluster(1, data=tmp_path / "chat", base_port=port) as cluster:

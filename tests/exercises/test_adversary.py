@@ -117,7 +117,7 @@ def test_mutant_that_needs_a_brief_run_is_caught_by_a_default_seed(program, name
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_occasional_run_catches_its_bug_with_a_default_seed_and_passes_the_right_program(program, edits, source, rule):
+def test_occasional_run_catches_its_bug_and_passes_the_correct_program(program, edits, source, rule):
     wrong = Search(Solution(Path("solution.py"), edited(PROGRAMS[program], edits)))
     exercise = wrong.exercise
     schedules = (
@@ -155,7 +155,7 @@ def test_first_run_of_each_seed_is_that_of_release_0_6():
     assert digest.hexdigest()[:16] == "5606c55f5e33fceb"
 
 
-def test_failure_of_an_aimed_run_is_shrunk_and_repeated_by_its_seed():
+def test_targeted_run_failure_is_shrunk_and_reproducible_by_seed():
     source = solution_text("majority-election", {"self.store(epoch=epoch, vote=vote)": "self.store(epoch=epoch)"})
     search = Search(Solution(Path("solution.py"), source))
     failed_runs = (search.test_seed(4, seed) for seed in DEFAULT_SEEDS)
@@ -166,7 +166,7 @@ def test_failure_of_an_aimed_run_is_shrunk_and_repeated_by_its_seed():
 
 
 @pytest.mark.parametrize("name", EXERCISES)
-def test_aimed_run_has_only_the_faults_that_the_manual_gives_its_level(name):
+def test_targeted_run_uses_only_the_documented_faults_for_its_level(name):
     exercise = EXERCISES[name]
     solution = Solution(Path("solution.py"), PROGRAMS[name])
     for number, level in enumerate(exercise.levels[1:], 2):
@@ -230,12 +230,12 @@ def test_coordinator_that_resigns_after_counting_short_timers_is_caught():
     assert failed_run.failure.rule == "coordinator-changes"
 
 
-def test_traffic_that_is_heavy_but_steady_is_no_flood():
+def test_heavy_but_steady_traffic_is_not_a_flood():
     source = solution_text("bully-election", {"HEARTBEAT_SECONDS = 0.3": "HEARTBEAT_SECONDS = 0.001"})
     assert first_failure(source, range(2, 3), [1]) is None
 
 
-def test_raft_that_multiplies_duplicates_for_a_while_is_no_flood():
+def test_temporary_raft_duplicates_are_not_a_flood():
     search = Search(Solution(Path("solution.py"), PROGRAMS["one-entry-raft"]))
     for level, seed in ((4, 178), (3, 405)):
         run = simulate(search.solution, search.exercise.judge(search.exercise.draw_schedule(level, seed)))
@@ -244,7 +244,7 @@ def test_raft_that_multiplies_duplicates_for_a_while_is_no_flood():
         assert max(action_counts.values()) > BUSY_ACTIONS, "this seed must make the traffic heavy"
 
 
-def test_flood_blames_the_send_and_not_a_timer_that_each_message_sets_anew():
+def test_flood_is_blamed_on_the_send_and_not_on_a_reset_timer():
     postponing = "for _turn in range(9): self.set_timer('election', 1)"
     echo = f"for peer in self.peers: self.send(peer, {{}}) {BLAMED}"
     source = source_with({"on_start": "self.send(1, {})", "on_message": f"{postponing}\n        {echo}"})
@@ -254,7 +254,7 @@ def test_flood_blames_the_send_and_not_a_timer_that_each_message_sets_anew():
     assert (failure.rule, solution.lines[failure.line - 1].strip()) == ("flood", echo)
 
 
-def test_flood_does_not_blame_a_helper_through_which_all_messages_pass():
+def test_flood_is_not_blamed_on_a_shared_send_helper():
     helper = "def broadcast(self):\n        for peer in self.peers: self.send(peer, {})"
     source = source_with({"in_class": helper, "on_start": "self.broadcast()", "on_message": "self.broadcast()"})
     exercise = EXERCISES["bully-election"]
@@ -263,7 +263,7 @@ def test_flood_does_not_blame_a_helper_through_which_all_messages_pass():
 
 
 @pytest.mark.nightly("needs a long run; CI has floods that grow quickly")
-def test_traffic_that_grows_slowly_without_end_is_a_flood_and_blames_its_send():
+def test_slowly_growing_traffic_is_a_flood_blamed_on_its_send():
     echo = "self.send(sender, message)"
     edits = {"            self.follow(sender)": f"            self.follow(sender)\n        {echo}", "= 0.3": "= 0.05"}
     source = solution_text("bully-election", edits | {'if message["type"] == "ELECTION":': "if False:"})

@@ -76,7 +76,7 @@ def test_interrupted_command_keeps_the_passed_levels(monkeypatch):
     assert grade("mine.py") == (130, "ok error error", [1, None, None])
 
 
-def test_class_has_a_suite_per_row_but_no_single_grade():
+def test_class_report_has_one_suite_per_row_and_no_overall_grade():
     write_files({"ana.py": RIGHT, "bia.py": RIGHT + "if:"})
     assert (simulate("."), outcomes()) == (1, ["ok ok ok", "failure failure failure"])
     assert grade(".") == (2, "error", [None])

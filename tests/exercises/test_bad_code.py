@@ -133,12 +133,12 @@ def test_bad_code_is_reported_with_its_line(case):
         ("self.store(votes={1})", "only None, booleans, numbers, strings, bytes, and lists and dicts"),
     ],
 )
-def test_action_with_wrong_arguments_is_answered_with_the_right_ones(call, advice):
+def test_wrong_action_arguments_show_the_expected_ones(call, advice):
     assert advice in failure_of(source_with({"on_start": call})).sentence
 
 
 @pytest.mark.parametrize("call", ["self.on_vote()", "getattr(self, 'on_' + 'vote')()"])
-def test_own_method_named_like_a_handler_runs_if_she_calls_it(call):
+def test_method_named_like_a_handler_runs_when_called_directly(call):
     parts = {"in_class": "def on_vote(self): raise ValueError('voted')", "on_start": call}
     assert failure_of(source_with(parts)).sentence.endswith("voted")
 
@@ -182,7 +182,7 @@ class Base(Node):
 
 
 @pytest.mark.parametrize("decorator", ["functools.cache", "functools.lru_cache", "lru_cache(maxsize=2)"])
-def test_cached_function_is_no_shared_memory_and_no_disk(decorator):
+def test_cached_function_does_not_count_as_shared_memory_or_storage(decorator):
     helper = f"import functools\nfrom functools import lru_cache\n@{decorator}\ndef memory(name):\n    return []\n"
     start = "def on_start(self):"
     check = "assert memory('starts') == []; memory('starts').append(1); assert memory.cache_info().hits == 1"
@@ -191,7 +191,7 @@ def test_cached_function_is_no_shared_memory_and_no_disk(decorator):
 
 
 @pytest.mark.parametrize("call", ["print(clock)", "pprint.pprint(clock)", "print(clock, file=sys.stderr)"])
-def test_search_shows_nothing_that_she_prints(call, capsys):
+def test_search_hides_the_solutions_print_output(call, capsys):
     edits = {
         "class LamportClock(": "import pprint, sys\nclass LamportClock(",
         "self.clock = clock": f"self.clock = clock; {call}",
@@ -205,7 +205,7 @@ def test_attribute_of_a_cached_function_is_shared_state():
     assert failure_of(source_with({"outside": outside, "on_start": "board.notes.append(1)"})).rule == "shared-state"
 
 
-def test_loop_over_a_set_of_objects_has_an_order_that_no_address_decides():
+def test_set_iteration_order_does_not_depend_on_memory_addresses():
     parts = {
         "outside": "class Item:\n    def __init__(self, name): self.name = name",
         "on_start": "raise ValueError(''.join(item.name for item in set(map(Item, 'hgfedcba'))))",
@@ -213,7 +213,7 @@ def test_loop_over_a_set_of_objects_has_an_order_that_no_address_decides():
     assert failure_of(source_with(parts)).sentence.endswith("abcdefgh")
 
 
-def test_timer_fires_with_the_very_name_that_she_gave_it():
+def test_timer_fires_with_its_original_name():
     parts = {
         "outside": "NAMES = (7, 2, '2', ('retry', 3))",
         "on_start": "self.fired = []; [self.set_timer(name, 0.1) for name in NAMES]; self.cancel_timer(7)",

@@ -84,7 +84,7 @@ def test_each_file_gets_its_own_verdict_whatever_the_others_do(judged):
     assert (rows["bia.py"]["level"], rows["bia.py"]["seed"]) == (1, 0)
 
 
-def test_messages_are_counted_beside_those_of_our_solution(judged):
+def test_message_counts_are_compared_with_the_reference_solution(judged):
     _folder, rows, _skipped = judged
     ours, hers = rows["ana/lamport.py"], rows["moodle.zip/hugo.zip/work/lamport.py"]
     assert 0 < ours["messages"] == ours["solution_messages"] == hers["solution_messages"] == hers["messages"] / 2
@@ -96,7 +96,7 @@ def test_file_without_a_node_is_listed_and_not_run(judged):
     assert not (folder / "was-run").exists()
 
 
-def test_students_log_file_replaces_no_submission(judged):
+def test_students_log_file_does_not_overwrite_a_submission(judged):
     assert (judged[0] / "bia.py").read_bytes() == FILES["bia.py"]
 
 
@@ -107,7 +107,7 @@ def test_bom_crlf_and_latin_1_give_the_row_of_the_clean_file(judged):
     assert clean == bom == windows
 
 
-def test_csv_has_every_row_and_her_text_stays_text(judged):
+def test_csv_has_every_row_and_escapes_student_text(judged):
     folder, rows, _skipped = judged
     text = (folder / "class.csv").read_text("utf-8")
     table = {row["file"]: row for row in csv.DictReader(io.StringIO(text))}
@@ -133,7 +133,7 @@ def rows_of(files, *arguments):
     return finished.returncode, data["files"], [Path(name).as_posix() for name in data["skipped"]]
 
 
-def test_every_hand_in_has_a_row_that_says_what_was_found(tmp_path, monkeypatch):
+def test_every_submission_gets_a_row_with_its_result(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     manual = {f"manual/exercises/{name}.py": solution_text(name) for name in ("lamport", "berkeley")}
     files = {
@@ -175,7 +175,7 @@ def test_helper_module_has_no_row(tmp_path, monkeypatch):
     assert [(row["hand_in"], row["rule"]) for row in rows] == [("ana", None), ("nina", "no-node")]
 
 
-def test_hand_in_imports_its_own_files_and_the_library_but_nobody_elses(tmp_path, monkeypatch):
+def test_submission_imports_its_own_files_and_the_library_but_not_classmates_files(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test = f"import pytest\n{STUDENT['second.py']}def test_it(): pass\n"
     undeclared = edited(STUDENT["first.py"], {'exercise = "first"': "pass"})
@@ -213,11 +213,11 @@ def test_one_students_project_has_one_row_however_it_is_named(arguments, tmp_pat
     assert (entry.file.name.name, entry.file.helpers["base"].source) == ("lamport.py", base)
 
 
-def test_unchanged_starter_is_named_as_ours(judged):
+def test_unchanged_starter_is_recognised(judged):
     assert judged[1]["bia.py"]["sentence"].startswith("This is Coreto's starter file, unchanged. Node ")
 
 
-def test_passing_class_is_a_table_with_progress_and_marks_nothing_as_solved(tmp_path, monkeypatch):
+def test_passing_class_shows_a_table_and_progress_without_marking_exercises_solved(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("ana.py").write_text(RIGHT)
     finished = run("simulate", "*.py", "--csv", "turma.csv", "--excel", "--lang", "pt", "--data", "data")

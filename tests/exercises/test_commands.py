@@ -31,7 +31,7 @@ def solved_exercises():
     return json.loads(coreto("learn", "--json").stdout)["solved_exercises"]
 
 
-def test_learn_writes_the_starter_in_her_language_and_never_overwrites_it():
+def test_learn_writes_the_starter_in_the_users_language_and_never_overwrites_it():
     assert coreto("learn", "bully-election", language="pt").returncode == 0
     file = Path("bully_election.py")
     assert file.read_bytes() == starter_path("bully-election", "pt").read_bytes()
@@ -52,7 +52,7 @@ def test_exercise_is_remembered_only_after_all_levels_and_seeds_have_passed():
     assert "Write a Lamport clock (solved)" in coreto("learn").stdout
 
 
-def test_printed_command_repeats_the_failure_with_her_print_and_breakpoint():
+def test_printed_command_reproduces_the_failure_with_prints_and_breakpoints():
     debugging = {'self.load("clock", 0)': 'self.load("clock", 0); print("hello")\n        breakpoint()\n        pass'}
     Path("my clock.py").write_text(solution_text("lamport", UNSTORED_CLOCK | debugging))
     search = coreto("simulate", "my clock.py", "--json")
@@ -67,7 +67,7 @@ def test_printed_command_repeats_the_failure_with_her_print_and_breakpoint():
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_failure_in_the_manual_is_that_of_the_starter(language):
+def test_manual_shows_the_starters_actual_output(language):
     starter = starter_path("lamport", language)
     shown = starter.with_name("README.md").read_text("utf-8").partition("```text\n")[2].partition("```")[0]
     assert shown
@@ -77,7 +77,7 @@ def test_failure_in_the_manual_is_that_of_the_starter(language):
     assert "omit" not in output
 
 
-def test_long_failure_repeats_its_sentence_and_says_that_steps_are_left_out():
+def test_long_failure_repeats_its_summary_and_mentions_omitted_steps():
     edits = {"self.store(clock=clock)": "self.store(clock=clock); self.set_timer('idle', 0.01); assert clock < 9"}
     Path("mine.py").write_text(solution_text("lamport", edits))
     above, _legend, below = coreto("simulate", "mine.py").stdout.partition("and omits ")
@@ -85,7 +85,7 @@ def test_long_failure_repeats_its_sentence_and_says_that_steps_are_left_out():
     assert "Your code raised AssertionError" in below
 
 
-def test_failure_in_which_nothing_happens_shows_the_last_steps_and_the_timers():
+def test_stalled_run_shows_the_last_steps_and_the_timers():
     Path("mine.py").write_text("""
 from coreto import Node
 class Stuck(Node):
@@ -104,19 +104,19 @@ class Stuck(Node):
     assert Path("failure.html").exists()
 
 
-def test_plan_of_a_lesson_begins_with_its_exercise():
+def test_lesson_plan_begins_with_its_exercise():
     assert coreto("learn", "bully").stdout.splitlines()[0].endswith("coreto learn bully-election")
 
 
 @pytest.mark.nightly("waits for the real limit; test_limits.py has the same loop")
-def test_endless_loop_inside_a_builtin_is_answered_with_its_line():
+def test_endless_loop_inside_a_builtin_is_reported_with_its_line():
     Path("mine.py").write_text("import itertools\nsum(itertools.count())\n")
     finished = coreto("simulate", "mine.py")
     assert finished.returncode == 1
     assert "mine.py:2: sum(itertools.count())\nYour code ran here for more than 3 s" in finished.stdout
 
 
-def test_pass_of_the_chat_names_the_exercise_that_tests_elections():
+def test_passing_the_chat_exercise_suggests_the_election_exercise():
     Path("mine.py").write_text(solution_text("replicated-chat"))
     assert (
         "majority-election exercise tests elections"
@@ -133,7 +133,7 @@ def test_quitting_the_debugger_ends_the_command_without_a_verdict(commands):
     assert (finished.returncode, finished.stderr) == (130, "")
 
 
-def test_failure_that_only_the_debugged_run_has_is_reported():
+def test_failure_seen_only_under_the_debugger_is_reported():
     Path("mine.py").write_text(
         solution_text("lamport", {"self.clock = clock": "breakpoint()\n        self.clock = clock"})
     )
@@ -169,7 +169,7 @@ def test_wrong_command_is_a_usage_error_with_advice(arguments, advice):
     assert advice in finished.stderr
 
 
-def test_page_of_a_failure_shows_the_variables_of_each_step_as_text(browser):
+def test_failure_page_shows_each_steps_variables_as_text(browser):
     markup = "</script><img src=x>"
     edits = UNSTORED_CLOCK | {'self.load("clock", 0)': f"0; self.note = {markup!r}"}
     Path("mine.py").write_text(solution_text("lamport", edits))
@@ -192,7 +192,7 @@ def test_guide_of_an_exercise_ends_with_its_solution():
     assert guide.split()[-40:] == solution_text("bully-election").split()[-40:]
 
 
-def test_set_of_strings_has_the_order_of_python_with_the_hash_seed_0(monkeypatch):
+def test_string_set_order_matches_python_with_hash_seed_0(monkeypatch):
     expression = "''.join(set('abcdefghijklmnop'))"
     monkeypatch.setenv("PYTHONHASHSEED", "0")
     order = subprocess.check_output([sys.executable, "-c", f"print({expression})"], text=True)

@@ -343,7 +343,7 @@ def test_each_row_in_the_terminal_agrees_with_the_run(case):
 
 
 @every_case
-def test_round_has_every_way_through_the_code_that_repeats_and_no_fault(case):
+def test_round_covers_every_repeating_code_path_and_has_no_faults(case):
     truth = truth_of(case)
     loop_steps = truth.run.steps[truth.loop.start :] if truth.loop else []
     repeated_ways = {way for way, count in Counter(map(way_of, loop_steps)).items() if count > 1}
@@ -353,7 +353,7 @@ def test_round_has_every_way_through_the_code_that_repeats_and_no_fault(case):
 
 
 @every_case
-def test_each_step_before_the_round_has_its_causes_shown_unless_the_notes_count_them(case):
+def test_steps_before_the_round_show_their_causes_unless_summarised_in_the_notes(case):
     truth = copy(truth_of(case))
     whole = relevant_steps(truth.run, is_abridged=False)
     lacking = re.findall(r"omits (\d+) of the steps that led to the loop", " ".join(notes(truth.run)))
@@ -435,7 +435,7 @@ def test_duplicated_messages_are_those_that_the_faults_announce(case):
     check_duplications(truth_of(case).run.steps)
 
 
-def test_duplication_that_heavy_traffic_stops_is_announced_only_until_then():
+def test_duplication_is_announced_only_until_heavy_traffic_stops_it():
     faults = tuple(LinkFault(time, 2.0, LinkEffect.DUPLICATE, None, None, 0.5) for time in (1.0, 4.0))
     judge = EXERCISES["lamport"].judge(Schedule(0, 3, faults))
     steps = simulate(Solution(Path("solution.py"), BUSY_WHILE_DUPLICATING), judge).steps
@@ -451,7 +451,7 @@ def test_duplicate_and_stored_values_are_shown():
 
 
 @pytest.mark.nightly("a further flood; CI has floods in test_adversary.py and test_bad_code.py")
-def test_flood_shows_the_two_messages_that_cause_each_other_and_accuses_neither_line():
+def test_flood_shows_both_looping_messages_without_blaming_either_line():
     truth = truth_of("endless mismatch")
     assert (truth.run.failure.rule, truth.run.failure.line) == ("flood", None)
     marked = [step.sentence for step in truth.told if step.is_evidence]
@@ -490,7 +490,7 @@ def test_step_that_only_cancels_the_last_timer_is_shown_and_marked():
     assert any(step.sentence.endswith("crashes (it stays down)") for step in truth.told)
 
 
-def test_text_without_a_confirmation_is_said_to_have_been_repeated():
+def test_unconfirmed_text_is_reported_as_retried():
     assert any("kept retrying" in sentence for sentence in notes(truth_of("no confirmation").run))
 
 

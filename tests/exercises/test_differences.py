@@ -48,7 +48,7 @@ def mutated(random, value):
     return value ^ {random_value(random, 0)} if isinstance(value, set) else value
 
 
-def test_running_the_statements_gives_the_new_value():
+def test_running_the_statements_produces_the_new_value():
     for random in map(Random, range(repetitions(300))):
         old = random_value(random, 2)
         new, names = mutated(random, old), {"x": deepcopy(old)}

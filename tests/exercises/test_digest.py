@@ -88,7 +88,7 @@ def test_json_page_and_autograder_file_keep_every_step(simulate):
 
 
 @pytest.mark.usefixtures("simulate")
-def test_assertion_is_short_too_and_names_a_line_of_a_helper():
+def test_assertion_failure_is_short_and_shows_the_helpers_line():
     Path("counting.py").write_text(COUNTER, "utf-8")
     Path("mine.py").write_text("import counting\nclass Mine(counting.Counter): pass\n", "utf-8")
     with pytest.raises(AssertionError, match=r"counting\.py:7: self\.count -= 1") as caught:
@@ -97,7 +97,7 @@ def test_assertion_is_short_too_and_names_a_line_of_a_helper():
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_pipe_and_narrow_terminal_get_the_steps_of_a_standard_terminal(language):
+def test_pipe_and_narrow_terminal_show_the_same_steps_as_a_standard_terminal(language):
     with speaking(language):
         piped, narrow, standard = map(Digest(explain(COUNTER)).text, (0, 50, 80))
     step = re.compile(r"^[! ] *\d+ +0\.000", re.MULTILINE)
@@ -117,13 +117,13 @@ def test_line_is_shown_in_the_last_step_in_which_it_changed_something():
     assert FAULTY_STEP in Digest(explain(source)).text(80)
 
 
-def test_missed_goal_shows_the_final_state_of_nodes_that_the_check_did_not_cite():
+def test_missed_goal_shows_the_final_state_of_uncited_nodes():
     text = Digest(explain(COUNTER)).text(80)
     assert re.findall(r"Node (\d) at the end", text)[:3] == ["1", "2", "3"]
 
 
 @pytest.mark.usefixtures("simulate")
-def test_rare_lines_are_never_in_the_teachers_library():
+def test_rare_lines_exclude_the_teachers_library():
     Path("counting.py").write_text(COUNTER, "utf-8")
     Path("task.py").write_text(edited(TASK, {"NAME =": "import counting\nNAME ="}), "utf-8")
     Path("mine.py").write_text("import counting\nclass Mine(counting.Counter): pass\n", "utf-8")

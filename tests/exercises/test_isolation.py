@@ -51,7 +51,7 @@ def _clean_process():
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_clock_that_travels_through_memory_fails_the_first_level(place, tmp_path):
+def test_clock_shared_through_memory_fails_the_first_level(place, tmp_path):
     (path := tmp_path / "cheat.py").write_text(cheat(place), "utf-8")
     with pytest.raises(AssertionError, match=r"cheat.py:1[45]: .*\n.*acts differently when it runs alone"):
         assert_passes(path, level=1, seeds=range(2))
@@ -65,7 +65,7 @@ def test_worker_reports_memory_sharing_as_shared_state():
 
 
 @pytest.mark.parametrize("check", ["pass", "assert LOADS == 1"])
-def test_solution_that_differs_only_between_loads_is_not_accused(check):
+def test_solution_that_differs_only_between_loads_is_not_flagged(check):
     outside = f"import sys; LOADS = sys.board = getattr(sys, 'board', 0) + 1; {check}\nclass LamportClock("
     edits = {"class LamportClock(": outside, "self.clock = clock": "self.clock = clock; self.store(loads=LOADS)"}
     assert first_failure(solution_text("lamport", edits), range(2)) is None
@@ -73,6 +73,6 @@ def test_solution_that_differs_only_between_loads_is_not_accused(check):
 
 @pytest.mark.nightly("the other tests of correct programs replay only seeds 0 and 1")
 @pytest.mark.parametrize("name", correct_programs())
-def test_correct_program_acts_the_same_alone(name):
+def test_correct_program_behaves_the_same_in_isolation(name):
     for first in range(2, 12, 2):
         assert first_failure(correct_programs()[name], range(first, first + 2)) is None

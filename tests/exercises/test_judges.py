@@ -77,7 +77,7 @@ def test_failure_is_shrunk_to_the_faults_and_requests_that_it_needs():
     assert len(schedule.requests) == 2
 
 
-def test_store_after_a_report_is_lost_in_a_crash_between_them():
+def test_crash_between_report_and_store_loses_the_value():
     last_line = 'self.report(sent=request["text"], clock=self.clock)'
     edits = {
         "self.advance_to(self.clock + 1)": "self.clock += 1",

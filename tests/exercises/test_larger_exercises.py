@@ -154,14 +154,14 @@ assert [event.node for event in final] == run.up and final[0].time >= max(times,
         ("(yield 0, 1, {'id': 1}).data['x']", "KeyError"),
     ],
 )
-def test_mistake_in_a_client_names_its_line_and_fails_no_student(client, words):
+def test_client_bug_is_reported_with_its_line_and_fails_no_student(client, words):
     with pytest.raises(FailureError, match=r"^task.py:5: ") as raised:
         task_search(ECHO, task_with(client=client)).test_seed(1, 0)
     assert raised.value.failure.rule == EXERCISE_MISTAKE
     assert words in str(raised.value)
 
 
-def test_client_with_unseeded_randomness_is_a_mistake_of_the_task():
+def test_unseeded_randomness_in_a_client_is_an_exercise_error():
     with pytest.raises(FailureError, match="different requests"):
         task_search(ECHO, task_with(client="yield 0, 1, {'id': type(random)().getrandbits(60)}")).test_level(
             1, range(1)
@@ -180,7 +180,7 @@ def test_level_decides_how_many_nodes_run_and_which_can_crash(count, limit, most
     assert (crashed, max(down_counts)) == (set(range(2, count + 1)), most_down)
 
 
-def test_setup_is_fresh_at_each_start():
+def test_setup_is_recreated_at_each_start():
     source = f"{ECHO}    def on_start(self):\n        assert self.setup['ids'].pop() == self.id"
     task = task_with(["restarts"], "for node in nodes: yield 'setup', node, {'ids': [node]}")
     runs = list(runs_of(task_search(source, task), range(3)))

@@ -44,7 +44,7 @@ def blamed_line(source):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_limit_names_her_line(case):
+def test_limit_error_shows_the_students_line(case):
     if case == "list inside a builtin" and sys.platform == "darwin":
         pytest.skip("macOS cannot limit memory")
     source = source_with({"outside": "import itertools", "on_start": CASES[case]})
@@ -60,13 +60,13 @@ def test_memory_of_the_parent_does_not_count():
     del ballast
 
 
-def test_run_that_met_a_limit_has_its_steps_up_to_that_handler():
+def test_run_that_hits_a_limit_keeps_its_steps_up_to_that_handler():
     source = source_with({"on_start": "self.send(1, {})", "on_message": "while sender == 2: pass"})
     steps = failed_run_of(source, SHORT).run.steps
     assert (steps[-1].node, steps[-1].cause.node) == (1, 2)
 
 
-def test_loop_that_catches_a_refusal_is_answered_with_the_refusal():
+def test_loop_that_swallows_a_refusal_reports_the_refusal():
     source = source_with({"on_start": f"while True:{NEXT}    try: self.send(0, {{}}) # blamed{NEXT}    except: pass"})
     failure = failed_run_of(source, SHORT).failure
     assert (failure.rule, failure.line) == ("receiver", blamed_line(source))
@@ -85,7 +85,7 @@ def test_limit_outside_a_run_ends_the_search(parts, limits, expected):
     assert (raised.value.failure.rule, raised.value.failure.line) == expected
 
 
-def test_limit_on_work_is_met_at_the_same_seed_however_slow_the_handlers_are():
+def test_work_limit_is_hit_at_the_same_seed_regardless_of_handler_speed():
     def last_seed(delay):
         source = solution_text("lamport", {"self.clock = clock": f"self.clock = clock; sum(range({delay}))"})
         seeds = []

@@ -38,7 +38,7 @@ def test_manual_names_every_method_of_the_node_and_every_allowed_module(language
     assert [module for module in STANDARD_MODULES if f"`{module}`" not in text] == ["__future__"]
 
 
-def test_driver_for_real_sockets_has_the_methods_of_the_node():
+def test_real_socket_driver_has_the_same_methods_as_node():
     ours = (ROOT / "app/coreto/exercises/node.py").read_text("utf-8")
     assert signatures((SOLUTIONS / "zmq_driver.py").read_text("utf-8")) == signatures(ours)
 
@@ -52,7 +52,7 @@ def test_starters_differ_only_in_the_language_of_the_task(exercise):
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("exercise", EXERCISES)
-def test_chapter_quotes_its_solution_and_names_functions_that_core_has(exercise, language):
+def test_chapter_quotes_its_solution_and_mentions_only_existing_core_functions(exercise, language):
     text = page(exercise, language)
     (quotation,) = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert any(textwrap.indent(quotation, " " * width) in solution_text(exercise) for width in (8, 12))

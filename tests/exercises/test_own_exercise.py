@@ -55,7 +55,7 @@ def coreto(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_manual_has_every_public_name_and_an_example_that_passes_a_right_solution(language):
+def test_manual_documents_every_public_name_and_has_a_working_example(language):
     folder = ROOT / "docs" / language / "exercises"
     page, task = ((folder / name).read_text("utf-8") for name in ("own-exercise.md", "two_phase_commit.py"))
     names = [*FORMS, *LEVEL_KEYS, *FAULT_NAMES, *(f"run.{name}" for name in dir(ObservedRun))]
@@ -76,7 +76,7 @@ def test_manual_has_every_public_name_and_an_example_that_passes_a_right_solutio
         ({"self.store(votes=self.votes)": "pass"}, 3, "has not decided", 1),
     ],
 )
-def test_wrong_solution_is_shrunk_and_ends_with_the_named_steps_and_their_lines(edits, level, sentence, named_count):
+def test_wrong_solution_is_shrunk_and_shows_the_cited_steps_and_lines(edits, level, sentence, named_count):
     source = edited(RIGHT, edits)
     failed = search(source).test_level(level, range(30))
     story = tell_story(failed.run, story_of(failed.run, source))
@@ -117,7 +117,7 @@ def test_checks_see_each_request_once_and_each_restart():
     assert search(task=task).test_level(3, range(10)) is None
 
 
-def test_goal_that_takes_requests_for_granted_keeps_them_and_a_node_cannot_change_them():
+def test_requests_that_a_goal_depends_on_are_kept_and_read_only():
     task = f"""{TASK}
 def requests(nodes, random):
     return [(time, 1, {{"text": [nodes[-1]]}}) for time in (1, 2)]
@@ -175,14 +175,14 @@ def test_mistake_in_the_exercise_names_its_line(edits, place, words):
 
 @pytest.mark.processes
 @pytest.mark.parametrize("loop", ["while True: pass", "sum(iter(int, 1))"])
-def test_check_that_hangs_is_a_mistake_of_the_exercise(loop):
+def test_hanging_check_is_an_exercise_error(loop):
     file = ExerciseFile(Path("task.py"), edited(TASK, in_check_report(loop)))
     pool = WorkerPool(Path("mine.py"), RIGHT, limits=Limits(handler_seconds=0.3), exercise_file=file)
     with pool, pytest.raises(FailureError, match=rf"task.py:{line_with(loop, file.source)}: .* infinite loop"):
         pool.test_level(1, range(1))
 
 
-def test_message_that_a_later_partition_loses_is_marked():
+def test_message_dropped_by_a_later_partition_is_marked():
     vote = Request(time=1.0, node=2, content={"transaction": "t1", "vote": True})
     partition = Partition(time=1.001, duration=1.0, side=frozenset({1}))
     tested = search(edited(RIGHT, {'self.set_timer("retry", 0.4)': "pass"}))
@@ -198,7 +198,7 @@ def test_node_that_keeps_reporting_fails_at_its_line():
 
 
 @pytest.mark.processes
-def test_class_that_fails_alike_casts_doubt_on_the_exercise(coreto):
+def test_identical_failures_across_a_class_flag_the_exercise(coreto):
     Path("typo.py").write_text(edited(TASK, {'"commit": bool': '"comit": bool'}))
     for name in ("ana.py", "bia.py"):
         Path(name).write_text(RIGHT)
@@ -231,7 +231,7 @@ def test_exercise_that_an_idle_node_passes_gets_a_warning(coreto):
 
 
 @pytest.mark.processes
-def test_class_is_judged_by_the_teachers_file_and_nobody_fails_for_its_mistake(coreto):
+def test_bug_in_the_teachers_exercise_file_fails_no_student(coreto):
     files = {
         "task.py": edited(TASK, in_check_report("report.data['transaction'][0]")),
         "ana/mine.py": RIGHT,
@@ -252,6 +252,6 @@ def test_class_is_judged_by_the_teachers_file_and_nobody_fails_for_its_mistake(c
 
 
 @pytest.mark.processes
-def test_file_in_another_programming_language_is_called_that():
+def test_file_in_another_programming_language_is_reported_as_such():
     with WorkerPool(Path("node.js"), "console.log(1)") as pool, pytest.raises(FailureError, match="in JavaScript"):
         pool.test_level(1, range(1))

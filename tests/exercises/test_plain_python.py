@@ -131,7 +131,7 @@ def draw_program(seed):
     return HEAD + indented("\n".join([*blocks, "raise LookupError('end')"]), 8)
 
 
-def test_generator_that_is_seeded_later_draws_the_numbers_of_python():
+def test_reseeded_generator_matches_standard_python():
     generator = LazyRandom()
     module = private_random(generator)
     calls = [("gauss",), ("random",), ("uniform", 1, 2), ("randint", 1, 99), ("sample", "abcdef", 3), ("getstate",)]
@@ -143,7 +143,7 @@ def test_generator_that_is_seeded_later_draws_the_numbers_of_python():
             assert getattr(module, name)(*arguments) == getattr(plain, name)(*arguments)
 
 
-def test_random_programs_mean_what_they_mean_in_python():
+def test_random_programs_behave_as_in_standard_python():
     """Both drivers run with the hash seed of a worker."""
     sources = [draw_program(seed) for seed in range(repetitions(100))]
     variables = {**os.environ, "PYTHONHASHSEED": "0"}

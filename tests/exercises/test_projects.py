@@ -102,7 +102,7 @@ def test_exercise_name_inherited_from_the_first_part_is_not_blamed():
         assert_passes("second.py")
 
 
-def test_lines_of_several_files_each_name_their_file():
+def test_lines_from_several_files_include_their_file_names():
     override = "    def on_timer(self, text):\n        super().on_timer(text)\n"
     text = explanation_of({"second.py": SLOW_RETRY["second.py"] + override})
     assert "lines run: first.py:5; second.py:9; links.py:6-7" in text
@@ -131,7 +131,7 @@ def test_uuids_are_distinct_and_follow_the_seed(capsys):
 
 
 @pytest.mark.parametrize("line", ["1 / 0", "if:", "import numpy"])
-def test_broken_library_is_a_mistake_of_the_task(line):
+def test_broken_library_is_an_exercise_error(line):
     with pytest.raises(ValueError, match=r"links.py:1: the exercise has a mistake"):
         judge({"teacher/links.py": f"{line}\n{TEACHER['links.py']}"})
 
@@ -168,7 +168,7 @@ def test_breakpoint_stops_only_in_the_run_of_the_diagram():
     assert [f"{time:.3f}" for time in times] == re.findall(r"(\d\.\d{3}) .* gets the request", text) != []
 
 
-def test_process_is_left_as_it_was_found():
+def test_process_state_is_restored_afterwards():
     def state():
         modules = {name: module for name, module in sys.modules.items() if name.startswith(("__", "util", "links"))}
         logs = list(logging.root.handlers), logging.root.level
@@ -205,11 +205,11 @@ def test_bad_argument_is_an_error_and_not_a_pass(options):
         ("(loop := []).append(loop) or loop", "contains itself"),
     ],
 )
-def test_value_that_cannot_be_sent_gets_advice_that_fits(value, advice):
+def test_unsendable_value_gets_relevant_advice(value, advice):
     assert advice in explanation_of(helper(f"return {value}", "import dataclasses, enum, uuid"), seeds=0)
 
 
-def test_no_break_spaces_are_replaced_unless_the_file_parses():
+def test_non_breaking_spaces_are_replaced_unless_the_file_parses():
     intended = "SPACE = '\u00a0'"
     write_files({"pasted.py": STUDENT["first.py"].replace(" ", "\u00a0"), "intended.py": intended})
     assert (read_source(Path("pasted.py")), read_source(Path("intended.py"))) == (STUDENT["first.py"], intended)

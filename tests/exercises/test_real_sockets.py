@@ -114,7 +114,7 @@ def test_skewed_clocks_are_brought_together(real_nodes):
     wait_until(are_together, "all clocks show an average")
 
 
-def test_text_of_the_client_appears_in_the_chat_of_every_node(real_nodes):
+def test_client_message_appears_in_every_nodes_chat(real_nodes):
     for node in NODES:
         real_nodes.start("replicated_chat.py", node)
     real_nodes.wait_until_listening(NODES)

@@ -184,7 +184,7 @@ def test_killing_each_server_in_turn_loses_and_repeats_no_acknowledged_message(s
 @pytest.mark.nightly("starts three servers, seconds apart, for each design")
 @pytest.mark.parametrize("seed", range(repetitions(1)))
 @pytest.mark.parametrize("name", RIGHT_CHATS)
-def test_right_chat_serves_at_every_server_after_a_slow_start_and_kills(servers, tmp_path, name, seed):
+def test_correct_chat_works_on_every_server_after_a_slow_start_and_kills(servers, tmp_path, name, seed):
     random = Random(f"{name}/{seed}")
     (tmp_path / "node.py").write_text(RIGHT_CHATS[name], "utf-8")
     servers.start_all(tmp_path / "node.py", random.sample(NUMBERS, len(NUMBERS)), random.uniform(2, 4))
@@ -203,7 +203,7 @@ def check_every_server_answers(servers):
     wait_until(all_are_served, "every server serves", PATIENCE_SECONDS)
 
 
-def test_servers_serve_although_every_confirmation_is_lost(servers, tmp_path):
+def test_servers_keep_working_if_every_confirmation_is_lost(servers, tmp_path):
     source = re.sub(r"self.report\(confirmed=text\)", "pass", solution_text("replicated-chat"))
     (tmp_path / "node.py").write_text(source, "utf-8")
     servers.start_all(tmp_path / "node.py")
@@ -211,7 +211,7 @@ def test_servers_serve_although_every_confirmation_is_lost(servers, tmp_path):
 
 
 @pytest.mark.nightly("starts the servers with two designs; CI restarts those of one")
-def test_restarted_servers_print_no_old_confirmation_and_name_the_disk_of_another_design(servers):
+def test_restarted_servers_skip_old_confirmations_and_report_an_incompatible_disk(servers):
     servers.start_all(WORKED_SOLUTION)
     servers.publish("old")
     for number in NUMBERS:
@@ -261,7 +261,7 @@ def test_script_starts_everything_restarts_a_server_and_ends_everything(tmp_path
 
 
 @pytest.mark.nightly("CI kills the servers of the worked solution")
-def test_killing_each_server_in_turn_loses_an_acknowledged_message_of_the_starter(servers):
+def test_starter_loses_an_acknowledged_message_when_servers_are_killed_in_turn(servers):
     servers.start_all(starter_path("replicated-chat"))
     lost, _repeated = lost_and_repeated(servers)
     assert lost & {"first", "m0", "m1"}  # a server may repeat one of them to a node that has restarted

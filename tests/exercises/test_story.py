@@ -47,7 +47,7 @@ def assert_in_order(events, *expected):
         assert any(code in line and re.search(pattern, sentence) for line, sentence in remaining), (pattern, events)
 
 
-def test_lost_text_is_told_from_its_store_over_the_wrong_vote_to_its_overwriting():
+def test_lost_text_story_shows_the_store_the_wrong_vote_and_the_overwrite():
     events, diagram, _rows = explain("vote for an older log")
     assert_in_order(
         events,
@@ -66,11 +66,11 @@ def test_long_diagram_keeps_the_refusal_and_the_message_that_corrupt_a_log():
     )
 
 
-def test_restart_that_leaves_a_text_on_the_disk_alone_is_told():
+def test_story_shows_a_restart_that_leaves_a_text_only_on_disk():
     assert_in_order(explain("log not loaded")[0], ("", 'restarts with "m1" on its disk, but not in memory.*20-'))
 
 
-def test_doubled_text_is_told_with_the_store_that_doubles_it():
+def test_story_shows_the_store_that_duplicates_a_text():
     assert_in_order(
         explain("repeated request")[0],
         ("self.store(log=", '"m1"$'),
@@ -78,7 +78,7 @@ def test_doubled_text_is_told_with_the_store_that_doubles_it():
     )
 
 
-def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
+def test_double_vote_story_shows_the_store_missing_the_first_vote():
     assert_in_order(
         explain("vote not stored")[0],
         ("self.store(epoch=epoch)", "node 3 stores epoch = 1$"),
@@ -89,7 +89,7 @@ def test_second_vote_in_an_epoch_is_told_with_the_store_that_lacks_the_first():
     )
 
 
-def test_lower_winner_is_told_with_the_higher_node_that_did_not_answer():
+def test_wrong_winner_story_shows_the_higher_node_that_did_not_answer():
     assert_in_order(explain("no OK")[0], ("", "node 3 does not reply to node 1"), ("self.report(", "node 1"))
 
 
@@ -100,7 +100,7 @@ def test_story_fits_a_small_terminal_with_the_verdict_and_the_commands(bug):
     assert max(map(len, rows)) <= 80
 
 
-def test_rounds_that_pass_the_same_lines_appear_once_until_the_next_fault():
+def test_identical_rounds_appear_once_until_the_next_fault():
     def step(number, kind, lines, cause=None):
         return ToldStep(number, 0, kind, 1, "", None, cause, {}, [], [], number == 16, [], lines=lines)
 

@@ -60,7 +60,7 @@ def test_only_the_part_that_is_due_gets_a_row(due, second):
 
 
 @pytest.mark.parametrize("neighbours", [{}, {"bia/berkeley.py": RIGHT.replace("lamport", "berkeley")}])
-def test_draft_of_an_earlier_part_is_neither_a_row_nor_a_classmate(neighbours):
+def test_draft_of_an_earlier_part_is_ignored(neighbours):
     second = subclass("lamport", 'exercise = "berkeley"')
     files = {"ana/lamport.py": RIGHT, "ana/attempt.py": OLDER, "ana/berkeley.py": second}
     (ana,) = (entry for entry in entries_of(files | neighbours, "berkeley") if entry.hand_in != "bia")
@@ -126,7 +126,7 @@ def test_draft_in_a_package_is_not_graded_instead_of_the_solution_that_the_packa
     assert results(files | {"bia.py": RIGHT})[0] == ("ana", "mine.py", "ambiguous")
 
 
-def test_platform_rows_keep_the_names_in_the_download():
+def test_platform_rows_keep_the_names_from_the_download():
     files = {"ana_11_901_mine.py": RIGHT, "bia_LATE_12_902_mine-1.py": RIGHT, "caio_13_text.html": ""}
     files |= {"anon_x7Kp2_903_mine.py": f"import util\n{RIGHT}", "anon_x7Kp2_904_util-2.py": ""}
     assert results(files) == [
@@ -138,11 +138,11 @@ def test_platform_rows_keep_the_names_in_the_download():
 
 
 @pytest.mark.parametrize("name", ["lab_1_{0}00_lamport.py", "sd_2024_{0}00_student{0}.py"])
-def test_teachers_own_numbering_is_not_taken_for_one_canvas_student(name):
+def test_teachers_file_numbering_is_not_mistaken_for_a_canvas_student(name):
     assert [rule for *_names, rule in results({name.format(number): RIGHT for number in (1, 2, 3)})] == [None] * 3
 
 
-def test_canvas_file_named_by_itself_imports_only_its_students_uploads():
+def test_single_canvas_file_imports_only_that_students_uploads():
     write_files({"ana_11_901_mine.py": "import util, rule", "ana_11_902_util-1.py": "", "bia_12_903_rule.py": ""})
     assert list(find_helpers(Path("ana_11_901_mine.py"), "import util, rule")) == ["util"]
 
@@ -162,7 +162,7 @@ def test_no_form_of_import_reaches_a_classmate_or_the_teachers_solution(line, in
     assert found <= {Path(name).resolve() for name in ("bia/mine.py", "bia/__init__.py", "__init__.py")}
 
 
-def test_zip_of_a_packages_contents_imports_the_package_by_its_lost_name():
+def test_zipped_package_contents_are_importable_under_the_package_name():
     (entry,) = entries_of({"__init__.py": "", "mine.py": f"import lab.util\n{RIGHT}", "util.py": ""})
     assert entry.file.helpers["lab.util"].path == Path("top/util.py")
 
@@ -207,7 +207,7 @@ def test_class_of_two_files_keeps_both_rows_and_shares_nothing(anas, name, body)
 
 @pytest.mark.parametrize("anas", ["ana", "lamport", "ana.lamport"])
 @pytest.mark.parametrize("neighbour", ["evening/davi.py", "notes.txt"])
-def test_nobody_imports_a_classmate_in_a_section_of_the_class(anas, neighbour):
+def test_classmates_in_a_section_cannot_import_each_other(anas, neighbour):
     section = {anas.replace(".", "/"): RIGHT, "bia": subclass(anas, 'exercise = "lamport"'), "caio": OLDER}
     entries = entries_of({f"morning/{name}.py": source for name, source in section.items()} | {neighbour: RIGHT})
     files = [entry.file for entry in entries if entry.hand_in == "morning"]
@@ -220,14 +220,14 @@ def test_nobody_imports_a_classmate_in_a_section_of_the_class(anas, neighbour):
     [("lamport.py", STARTER), ("mine_old.py", OLDER), ("base.bak.py", OLDER), ("other.py", subclass("base"))],
     ids=["starter", "backup", "backup of the base", "second attempt"],
 )
-def test_spare_file_does_not_cut_a_student_off_from_their_base_class(spare, source):
+def test_extra_file_does_not_hide_a_students_base_class(spare, source):
     files = {"ana/base.py": RIGHT, "ana/mine.py": subclass("base"), f"ana/{spare}": source, "bia.py": RIGHT}
     (mine,) = (entry.file for entry in entries_of(files) if entry.name.endswith("mine.py"))
     assert helper_paths(mine, only_importable=True) == {Path("top/ana/base.py")}
 
 
 @pytest.mark.parametrize("name", ["venv/lamport.py", "bia/target/lamport.py", "bia/.lamport"])
-def test_folder_with_skipped_files_is_not_called_empty(name):
+def test_folder_with_skipped_files_is_not_reported_as_empty(name):
     assert entries_of({"ana/lamport.py": RIGHT, name: RIGHT})[1].remark.startswith("No file here was read.")
 
 
@@ -253,7 +253,7 @@ def test_class_table_says_when_a_line_is_only_a_symptom(body, is_symptom, capsys
 
 
 @pytest.mark.processes
-def test_project_that_is_taken_for_a_class_says_how_to_test_it(capsys):
+def test_project_mistaken_for_a_class_gets_advice_on_testing_it(capsys):
     write_files(TEACHER)
     write_files({name.replace("second", "part2"): source for name, source in STUDENT.items()}, Path("ana"))
     write_files({"draft.py": STUDENT["second.py"]}, Path("ana"))

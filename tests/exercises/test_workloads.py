@@ -129,12 +129,12 @@ def election_timeout(shortest):
     ("message", "is_skipped"),
     [(election_timeout(0.25), True), (election_timeout(0.099), False), ("random.random()", False)],
 )
-def test_idle_time_is_skipped_only_if_no_random_draw_could_end_it(message, is_skipped):
+def test_idle_time_is_skipped_only_if_no_random_event_could_end_it(message, is_skipped):
     source = node("self.id == 1 and self.on_timer(0)", message=message, timer=HEARTBEAT)
     assert bool(first_run(source, task_with(requests=FINAL_READ), skips_idling=True).skipped_steps) == is_skipped
 
 
-def test_nodes_that_only_seem_idle_get_their_whole_ten_seconds():
+def test_nodes_that_only_seem_idle_get_the_full_ten_seconds():
     source = node(HEARTBEAT, "assert self.count", timer=f"self.count |= random.random() < 0.06; {HEARTBEAT}")
     assert task_search(source, task_with({"nodes": 2}, FINAL_READ)).test_level(1, range(10)) is None
 
@@ -167,14 +167,14 @@ def test_shared_object_that_changes_after_a_clean_check_is_found(outside, change
     assert snapshot.changed_name() == "box"
 
 
-def test_slow_starter_meets_faults_after_its_first_report():
+def test_slow_starting_solution_gets_faults_after_its_first_report():
     source = node("assert not self.load('up'); self.set_timer(0, 9.5)", timer="self.store(up=1); self.report(id=1)")
     search = task_search(source, task_with(["restarts"], "yield 0, 1, {}"))
     search.exercise = search.exercise._replace(aimed_runs=((),))
     assert search.test_level(1, range(3)).failure.rule == "exception"
 
 
-def test_early_bridge_restarts_only_a_node_that_may_crash_in_a_level_with_both_faults():
+def test_early_bridge_fault_restarts_only_crashable_nodes_in_levels_with_both_faults():
     def crashed_nodes(faults):
         exercise = task_search(node(), task_with({"faults": faults, "never_crash": [1]})).exercise
         return {run.faults[0].node for seed in range(40) for run in exercise.start_up_schedules(1, seed, 0.1)}

@@ -50,7 +50,7 @@ class Writer(threading.Thread):
         wait_until(lambda: len(self.stored) >= goal and bool(self.client.entrance) == is_direct, what, SETTLED_SECONDS)
 
 
-def test_each_message_is_stored_and_shown_once_in_order_whichever_part_dies(broken: Broken):
+def test_messages_are_stored_and_shown_once_in_order_whichever_role_dies(broken: Broken):
     with Client(broken.cluster.broker) as client, chat_of(broken) as reader:
         client.login("ana")
         client.create_channel("geral")
@@ -94,7 +94,7 @@ def test_prompt_that_starts_without_the_broker_works_and_says_what_is_wrong(brok
         wait_until(lambda: check_health(ChatSession(chat)).problems == (), "the servers have greeted the new broker")
 
 
-def test_idle_chat_knows_the_servers_that_its_status_line_has_heard_of(broken: Broken):
+def test_idle_chat_learns_servers_from_its_status_line(broken: Broken):
     with chat_of(broken) as chat:
         chat.check_cluster()
         broken.do(Kill("reference"))
@@ -102,7 +102,7 @@ def test_idle_chat_knows_the_servers_that_its_status_line_has_heard_of(broken: B
         assert chat.login("ana")["status"] == "sucesso"
 
 
-def test_client_goes_round_a_paused_broker_and_its_write_is_stored_once(broken: Broken):
+def test_client_bypasses_a_paused_broker_and_its_write_is_stored_once(broken: Broken):
     with Client(broken.cluster.broker) as client:
         client.login("ana")
         client.create_channel("geral")

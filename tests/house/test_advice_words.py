@@ -41,7 +41,7 @@ def test_every_command_and_flag_in_a_sentence_exists(pairs):
     assert [(word, sentence) for pair in pairs for sentence in pair for word in unknown_words(sentence)] == []
 
 
-def test_search_finds_each_kind_of_mistake():
+def test_advice_check_detects_each_kind_of_mistake():
     sentence = "Run `coreto chat --join X` or `coreto begin`, add --sideways, or type /explode."
     assert list(unknown_words(sentence)) == ["--join", "begin", "--sideways", "/explode"]
 
@@ -58,7 +58,7 @@ def sentences_in(node):
     return [call.args[0].value for call in calls if isinstance(call.args[0], ast.Constant)]
 
 
-def test_client_library_names_a_flag_only_beside_a_wording_without_one():
+def test_client_library_messages_with_a_flag_also_have_a_flagless_wording():
     """It serves many commands, which have different flags."""
     unguarded = []
     for source in (file.read_text("utf-8") for file in (APP / "client").glob("*.py")):

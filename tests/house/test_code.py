@@ -50,7 +50,7 @@ def test_modules_and_public_classes_have_a_docstring():
     assert not offenders(without)
 
 
-def test_no_modules_import_each_other_in_a_circle():
+def test_there_are_no_circular_imports():
     """Imports inside functions and for types count too. The error lists the modules of the circle."""
     graph = grimp.build_graph("coreto", cache_dir=None)
     TopologicalSorter({module: graph.find_modules_directly_imported_by(module) for module in graph.modules}).prepare()

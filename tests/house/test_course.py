@@ -30,7 +30,7 @@ TAUGHT = {
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_each_requirement_but_three_links_to_a_lesson_whose_cards_speak_of_it(language):
+def test_all_but_three_requirements_link_to_a_lesson_that_covers_them(language):
     cards = {lesson.name: repr(lesson.cards) for lesson in shipped_lessons(language)}
     rows = re.findall(r"(?m)^\| \*\*.*", (ROOT / f"docs/{language}/course.md").read_text("utf-8"))
     named = dict(zip(re.findall(r"(?m)^\| \*\*(.+?)\.\*\*", COURSE), rows, strict=True))

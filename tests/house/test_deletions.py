@@ -102,7 +102,7 @@ def files_where(test):
     return {path.relative_to(APP).as_posix() for path in APP.rglob("*.py") if test(path.read_text("utf-8"))}
 
 
-def test_every_deletion_and_overwrite_is_in_the_one_place_or_audited():
+def test_every_deletion_and_overwrite_is_centralised_or_audited():
     assert files_where(destroys_files) == {THE_ONE_PLACE, *AUDITED}
 
 
@@ -110,7 +110,7 @@ def test_whole_folders_are_deleted_only_where_coreto_has_created_them():
     assert files_where(lambda source: "rmtree" in source) == MAY_DELETE_TREES
 
 
-def test_audit_sees_each_way_to_destroy_a_file():
+def test_audit_detects_every_way_to_destroy_a_file():
     destructive = ["p.unlink()", "f(shutil.rmtree)", "p.replace(q())", "p.open('wb')", "open(p, 'w')", "move(p, q)"]
     harmless = ["text.replace(a, b)", "p.open('rb')", "p.open('xb')", "names.remove(a)"]
     assert [line for line in [*destructive, *harmless] if destroys_files(line)] == destructive

@@ -123,7 +123,7 @@ def test_every_rule_that_is_cited_exists():
     assert not found, "\n".join(found)
 
 
-def test_every_rule_is_named_in_the_code_or_in_the_table_that_says_where_it_lives():
+def test_every_rule_is_cited_in_the_code_or_in_the_location_table():
     table = text_of(DESIGN / "replication.md").partition("Where each rule lives\n")[2]
     placed = set(RULE.findall("\n".join(re.findall(r"^\| ([^|]+) \|", table, re.MULTILINE))))
     implementing = tuple(f"app/coreto/{package}/" for package in ("core", "launcher", "roles", "store"))
@@ -131,13 +131,13 @@ def test_every_rule_is_named_in_the_code_or_in_the_table_that_says_where_it_live
     assert {rule for rule in rules() if rule[0] not in "ILS"} - named - placed == set()
 
 
-def test_map_of_the_code_links_to_every_package():
+def test_code_map_links_to_every_package():
     linked = {(MAP.parent / target).resolve() for _shown, target in links(MAP)}
     packages = {path.parent.resolve() for depth in ("*", "core/*") for path in MAP.parent.glob(f"{depth}/__init__.py")}
     assert not packages - linked, "add them to app/coreto/README.md"
 
 
-def test_map_of_the_code_shows_the_layers_that_the_linter_enforces():
+def test_code_map_shows_the_layers_that_the_linter_enforces():
     config = configparser.ConfigParser()
     config.read(ROOT / "setup.cfg", "utf-8")
     (contract,) = (section for section in config.values() if section.get("containers") == "coreto")

@@ -96,7 +96,7 @@ def test_exercise_prints_what_the_page_shows(title, tmp_path):
     work_through(title, tmp_path)
 
 
-def test_lens_of_the_recipe_follows_the_playhead(browser, tmp_path):
+def test_example_tab_follows_the_playhead(browser, tmp_path):
     work_through("A tab in the web interface", tmp_path)
     with tab(browser, (tmp_path / "run.html").as_uri()) as page:
         page.get_by_text("Alive", exact=True).click()

@@ -43,5 +43,5 @@ def test_every_picture_belongs_to_a_scenario():
     assert {path.stem for path in PICTURES.glob("*/*.svg")} == set(names())
 
 
-def test_no_page_teaches_a_refusal_that_only_old_logs_give():
+def test_no_page_documents_a_refusal_that_only_old_logs_produce():
     assert [path for path, text in PAGES.items() if "expired_key" in text] == []

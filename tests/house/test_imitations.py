@@ -38,5 +38,5 @@ assert time.perf_counter() - began >= 5 * 0.02
         pytest.param("slow-disk", SLOW_COMMITS, id="disk", marks=needs("gcc")),
     ],
 )
-def test_program_under_the_script_sees_the_difference(difference, code, tmp_path):
+def test_imitation_script_changes_what_the_program_sees(difference, code, tmp_path):
     subprocess.run([SCRIPT, difference, "env", sys.executable, "-c", code, tmp_path / "file"], check=True)

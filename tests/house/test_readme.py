@@ -132,7 +132,7 @@ def test_every_page_is_a_chapter_of_the_guide(language):
     assert pages - {chapter.path for chapter in chapters(documents(), language)} == {f"{language}/README.md"}
 
 
-def test_protocol_page_advises_a_time_limit_for_replies():
+def test_protocol_page_recommends_a_reply_timeout():
     """Without one, a REQ socket waits for ever if the broker is killed."""
     for page in ("docs/en/protocol.md", "docs/pt/protocol.md"):
         assert "`RCVTIMEO`" in text_of(page)
@@ -145,7 +145,7 @@ def test_index_begins_with_the_installation_and_the_course_page_leads_to_the_exe
     assert "](exercises/README.md)" in text_of(f"docs/{language}/course.md")
 
 
-def test_first_hour_shows_a_commit_with_its_area_and_no_recipe_discards_the_readers_edits():
+def test_first_hour_guide_shows_the_commit_format_and_no_recipe_discards_edits():
     assert re.search(r'commit\'s subject[^"]*"[a-z]+: [A-Z]', text_of("docs/contributing.md"))
     for page in ("docs/contributing.md", "docs/extending.md", "docs/testing.md"):
         assert not re.search(r"git (checkout|restore|reset|clean)", text_of(page)), page

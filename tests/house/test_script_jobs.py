@@ -150,7 +150,7 @@ def test_run_starts_the_program(checkout):
 
 
 @nightly
-def test_messages_adds_a_new_text_to_the_catalogue(checkout):
+def test_messages_script_adds_a_new_text_to_the_catalogue(checkout):
     (checkout / "app/coreto/new_text.py").write_text('_("A text that is new.")\n')
     run_script(checkout, "messages")
     catalogue = checkout / "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
@@ -158,7 +158,7 @@ def test_messages_adds_a_new_text_to_the_catalogue(checkout):
 
 
 @nightly
-def test_format_repairs_a_file(checkout):
+def test_format_script_reformats_a_file(checkout):
     file = checkout / "scripts/untidy.py"
     file.write_text("x=1\n")
     run_script(checkout, "format")
@@ -174,7 +174,7 @@ def test_mutate_kills_the_mutants_of_its_smallest_subject(checkout):
 
 @nightly
 @needs("tmux")
-def test_screens_writes_what_a_terminal_shows(checkout):
+def test_screens_script_saves_the_terminal_output(checkout):
     for screen in (checkout / "tests/prompt/screens").glob("*.txt"):
         screen.unlink()
     run_script(checkout, "screens narrow")
@@ -183,7 +183,7 @@ def test_screens_writes_what_a_terminal_shows(checkout):
 
 @nightly
 @needs("chromium", "pngquant")
-def test_page_pictures_takes_the_picture_of_the_readme(checkout):
+def test_page_pictures_script_takes_the_readme_screenshot(checkout):
     picture = checkout / "docs/pictures/page/overview.en.png"
     picture.unlink()
     run_script(checkout, "page-pictures")

@@ -48,7 +48,7 @@ def sleep_in_a_thread():
         (sleep_in_a_thread, "sleeps"),
     ],
 )
-def test_test_of_compute_that_does_more_fails(act, deed):
+def test_compute_test_that_does_io_fails(act, deed):
     with pytest.raises(pytest.fail.Exception, match=deed), only_computing():
         act()
 
@@ -83,7 +83,7 @@ def test_everything_on_the_default_list_exists():
 
 
 @pytest.mark.parametrize("marked_tier", ["nightly", "release"])
-def test_marked_test_is_taken_only_by_its_own_tier(request, marked_tier):
+def test_marked_test_runs_only_in_its_own_tier(request, marked_tier):
     tiers = ("default", "ci", "nightly", "release")
     assert "ci" in [tier for tier in tiers if selects(tier, request.node)]
     request.node.add_marker(getattr(pytest.mark, marked_tier)("a reason"))
@@ -97,7 +97,7 @@ def test_test_that_the_ci_leaves_out_needs_a_reason(request):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not report the processor time of children")
-def test_costs_of_a_test_include_the_processor_time_of_its_child(tmp_path):
+def test_test_cost_includes_child_process_cpu_time(tmp_path):
     (tmp_path / "conftest.py").write_text(
         "from tests.support.costs import *\n"
         "def pytest_configure(config):\n"
@@ -187,7 +187,7 @@ def test_of_night(seed): pass
         (["test_a.py::test_of_night", "test_b.py"], "ci", ["night", "default", "ci"]),
     ],
 )
-def test_pytest_says_its_tier_and_runs_a_named_test_of_any_tier(tmp_path, selection, tier, names):
+def test_pytest_prints_its_tier_and_runs_a_named_test_from_any_tier(tmp_path, selection, tier, names):
     (tmp_path / "conftest.py").write_text(TIERED_CONFTEST)
     for file in ("test_a.py", "test_b.py"):
         (tmp_path / file).write_text(TIERED_TESTS)
@@ -204,7 +204,7 @@ def test_hosted_workflow_has_a_job_for_each_group():
 
 
 @pytest.mark.parametrize("group", GROUPS)
-def test_parts_of_the_nightly_workflow_take_each_test_once(group):
+def test_nightly_workflow_parts_run_each_test_once(group):
     workflow = yaml.safe_load((TESTS.parent / ".github/workflows/nightly.yml").read_text("utf-8"))
     commands = [job["command"].split() for job in workflow["jobs"]["part"]["strategy"]["matrix"]["include"]]
     parts = [words[2:] for words in commands if words[:2] == [".ci/run", "--nightly"]]
@@ -217,7 +217,7 @@ def test_parts_of_the_nightly_workflow_take_each_test_once(group):
         assert sum(takes(words, folder) for words in parts) == 1, folder
 
 
-def test_group_follows_from_the_fixtures_of_a_test(request, monkeypatch):
+def test_test_group_is_derived_from_its_fixtures(request, monkeypatch):
     assert request.node.get_closest_marker("processes")
     monkeypatch.setattr(request.node, "fixturenames", ["browser"])
     assert group_of(request.node) == "browser"

@@ -223,7 +223,7 @@ def test_malformed_requests_do_not_create_invalid_names(careless):
     assert all(isinstance(user, str) and user.isprintable() for user in users)
 
 
-def test_lamport_values_of_answers_keep_increasing_after_malformed_requests(careless):
+def test_reply_lamport_timestamps_keep_increasing_after_malformed_requests(careless):
     clocks = [answer["clock"] for name, answer in careless.items() if name != "heard"]
     assert clocks == sorted(set(clocks)), "each answer is later than the one before"
     assert clocks[-1] < 2**31

@@ -103,7 +103,7 @@ def test_refused_request_gets_a_clear_error(careless, habit):
     assert answer["description"] == answer["message"] != ""
 
 
-def test_lamport_values_of_answers_keep_increasing_after_malformed_requests(careless):
+def test_reply_lamport_timestamps_keep_increasing_after_malformed_requests(careless):
     clocks = [answer["clock"] for name, answer in careless.items() if name != "heard"]
     assert clocks == sorted(set(clocks)), "each answer is later than the one before"
     assert clocks[-1] < 2**31

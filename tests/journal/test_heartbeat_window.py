@@ -3,7 +3,7 @@
 from coreto.journal.heartbeat_window import HeartbeatWindow
 
 
-def test_receivers_begin_earlier_and_end_later_than_senders():
+def test_receiver_window_is_wider_than_the_sender_window():
     now = 100.0
     window = HeartbeatWindow(always=False, now=lambda: now)
     assert (window.records_sent, window.records_received) == (False, False)

@@ -46,7 +46,7 @@ def test_event_times_do_not_decrease_when_the_machine_clock_is_set_back(monkeypa
     assert events[1].time >= events[0].time
 
 
-def test_events_within_one_step_of_the_clock_have_rising_times_that_follow_the_steps(monkeypatch):
+def test_events_within_one_clock_tick_get_increasing_times(monkeypatch):
     true_times = [1000.010, 1000.012, 1000.016, 1000.017, 1000.030]
     times, interpolated = [], InterpolatedTime()
     for true_time in true_times:
@@ -71,7 +71,7 @@ def test_events_recorded_after_the_machine_slept_have_the_current_time(monkeypat
     assert [event.time for event in events] == [1000.0, 1000.0 + 8 * 3600]
 
 
-def test_event_that_another_thread_records_meanwhile_gets_another_id():
+def test_concurrent_event_from_another_thread_gets_a_different_id():
     def clock_interrupted_once(now):
         if threading.current_thread() is not other_thread:
             other_thread.start()

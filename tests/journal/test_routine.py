@@ -45,7 +45,7 @@ def test_recorded_run_is_read_back_exactly_and_in_its_order(tmp_path, monkeypatc
     assert list(open_journal(path)[1]) == events
 
 
-def test_long_quiet_time_takes_a_few_bytes_for_each_event(tmp_path):
+def test_long_idle_period_takes_a_few_bytes_per_event(tmp_path):
     events, path = beats(4500), tmp_path / "run.jsonl"
     assert [line["count"] for line in written(path, events)] == [2000, 2000, 500]
     assert path.stat().st_size < 10 * len(events)
@@ -58,7 +58,7 @@ def test_appends_with_entries_and_acks_of_new_entries_have_lines_of_their_own(tm
     assert kinds == [*["append"] * 20, "ack", "routine", "ack"]
 
 
-def test_state_event_is_in_the_file_at_once_with_the_messages_before_it(tmp_path):
+def test_state_event_is_flushed_immediately_with_the_preceding_messages(tmp_path):
     events = [*beats(50), ClockSet(role="server", name="s1", seconds=1.0)]
     journal = JournalFile(tmp_path / "run.jsonl", header("up"), pytest.fail)
     for event in events:

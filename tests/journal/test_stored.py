@@ -20,7 +20,7 @@ from coreto.journal.file import JournalError, open_journal, read_journal
 from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
 
-def test_stored_events_answer_like_a_list(monkeypatch):
+def test_stored_events_behave_like_a_list(monkeypatch):
     as_if_large(monkeypatch)
     whole, stored = read_journal(JOURNAL)[1], open_journal(JOURNAL)[1]
     assert isinstance(stored, StoredEvents)
@@ -32,7 +32,7 @@ def test_stored_events_answer_like_a_list(monkeypatch):
     assert len(events_for_diagram(stored, since, since)) < len(whole) / 4
 
 
-def test_part_of_the_events_can_be_read_after_the_whole_is_gone(monkeypatch):
+def test_slice_stays_readable_after_the_full_collection_is_deleted(monkeypatch):
     as_if_large(monkeypatch)
     part = between(open_journal(JOURNAL)[1], 0, math.inf)
     gc.collect()
@@ -57,7 +57,7 @@ def test_commands_print_the_same_for_a_large_journal(name, words, monkeypatch, c
     assert printed() == expected
 
 
-def test_message_that_arrives_much_later_is_not_taken_for_lost(monkeypatch, tmp_path):
+def test_very_late_message_is_not_reported_as_lost(monkeypatch, tmp_path):
     as_if_large(monkeypatch)
     sent = [Sent(role="server", lane="a", peer="b", kind="x", message=f"m{n}", time=n) for n in range(999)]
     late, last = (Received(role="server", lane="b", peer="a", kind="x", message=name, time=999) for name in ("m0", ""))

@@ -238,7 +238,7 @@ def wait_for_round(events, after):
     wait_until(lambda: any(isinstance(event, ClockRound) for event in events[after:]), "the rounds go on")
 
 
-def test_clocks_that_jump_together_are_not_corrected_although_rounds_never_pause():
+def test_clocks_that_jump_together_are_not_corrected_by_continuous_rounds():
     always = msgspec.structs.replace(DEFAULTS, sync_idle=0.001)
     events = []
     with running(msgspec.structs.replace(plan("inproc"), settings=always, sink=events.append)) as cluster:

@@ -52,7 +52,7 @@ def nats(tmp_path):
 
 
 @with_nats
-def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data):
+def test_outdated_stream_blocks_writes_until_the_current_one_returns(nats, data):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -74,7 +74,7 @@ def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data)
 
 @further_trouble
 @with_nats
-def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_it(nats, data, call):
+def test_cluster_refuses_an_outdated_stream_and_recovers_from_server_files(nats, data, call):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -98,7 +98,7 @@ def _has_stored(one, name, text):
 
 @further_trouble
 @with_nats
-def test_deleted_stream_is_named_and_not_created_again(nats, data, call):
+def test_deleted_stream_is_reported_and_not_recreated(nats, data, call):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
         nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
@@ -110,7 +110,7 @@ def test_deleted_stream_is_named_and_not_created_again(nats, data, call):
 
 
 @with_nats
-def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, data, call):
+def test_server_missing_a_removed_message_halts_while_the_others_continue(nats, data, call):
     with chat(data, nats.url) as one:
         one.write("first")
         with pytest.raises(Exception, match="not permitted"):
@@ -131,7 +131,7 @@ def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, da
 
 
 @with_nats
-def test_normal_stop_writes_what_only_the_stream_has(nats, data):
+def test_clean_shutdown_writes_stream_only_entries_to_disk(nats, data):
     with chat(data, nats.url, servers=1) as one:
         one.write("last words")
     assert _has_stored(one, "s1", b"last words")
@@ -149,9 +149,7 @@ def test_messages_are_recovered_after_another_program_has_written_to_the_stream(
 
 
 @with_nats
-def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_messages(
-    nats, data, call, tmp_path, monkeypatch
-):
+def test_commands_that_need_the_log_on_disk_suggest_a_safe_migration(nats, data, call, tmp_path, monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO())  # `recover` asks for a confirmation
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
@@ -163,7 +161,7 @@ def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_message
 
 @further_trouble
 @with_nats
-def test_advised_moves_bring_the_log_from_another_nats_to_our_own(nats, data, call):
+def test_suggested_migration_moves_the_log_from_external_nats_to_ours(nats, data, call):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
     to_disk, to_stream = advised(refusal(data, *OWN, servers=1), "To move it here", FOLDER=data)
@@ -173,7 +171,7 @@ def test_advised_moves_bring_the_log_from_another_nats_to_our_own(nats, data, ca
 
 
 @with_nats
-def test_refusal_of_nats_is_reported_in_its_own_words_and_writes_go_on_when_the_limit_is_raised(nats, data):
+def test_nats_error_is_quoted_and_writes_resume_when_the_limit_is_raised(nats, data):
     with chat(data, nats.url, servers=1) as one:
         one.write("short")
         nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msg_size=1000))
@@ -237,7 +235,7 @@ def test_password_may_be_written_raw_or_encoded(tmp_path, password, written):
 
 
 @with_nats
-def test_account_that_demands_a_size_gets_one_and_the_user_is_told(tmp_path):
+def test_account_that_requires_a_stream_size_gets_one_with_a_notice(tmp_path):
     account = (
         "accounts { A { jetstream { max_bytes_required: true, max_file: 100M }, users: [{user: u, password: p}] } }"
     )
@@ -274,7 +272,7 @@ def own(folder, base):
 
 
 @with_nats
-def test_busy_port_of_our_nats_servers_is_named_at_once(tmp_path):
+def test_busy_nats_port_is_reported_immediately(tmp_path):
     base = free_base_port()
     cause = rf"another program is using their ports \({base + NATS + 1}\)"
     with socket.create_server(("127.0.0.1", base + NATS + 1)), pytest.raises(NatsError, match=cause):
@@ -283,7 +281,7 @@ def test_busy_port_of_our_nats_servers_is_named_at_once(tmp_path):
 
 
 @with_nats
-def test_nats_server_that_cannot_start_is_given_up_with_its_own_words(tmp_path):
+def test_nats_startup_failure_is_reported_with_its_own_error(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port, log = taken.getsockname()[1], (tmp_path / "log").as_posix()
         (tmp_path / "settings.conf").write_text(f'listen: "127.0.0.1:{port}"\nlog_file: "{log}"')
@@ -346,7 +344,7 @@ def test_pause_of_nats_is_confirmed_only_when_the_system_has_stopped_it(tmp_path
 
 
 @with_nats
-def test_next_start_ends_orphans_and_keeps_the_password(tmp_path):
+def test_next_start_kills_orphans_and_keeps_the_password(tmp_path):
     folder, base = tmp_path / "João" / "stream", free_base_port()
     first, second = own(folder, base), own(folder, base)
     try:
@@ -364,7 +362,7 @@ def test_next_start_ends_orphans_and_keeps_the_password(tmp_path):
         second.close()
 
 
-def test_process_that_has_the_id_of_a_former_nats_server_is_left_alone(tmp_path):
+def test_process_that_reuses_a_nats_pid_is_left_alone(tmp_path):
     (tmp_path / "n1").mkdir()
     (tmp_path / "n1/output").touch()
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
@@ -380,14 +378,14 @@ def test_process_that_has_the_id_of_a_former_nats_server_is_left_alone(tmp_path)
         ("# ours\ntls://token@[::1]:4222/\n\n nats://b, nats://c,", "tls://[::1]:4222, nats://b, nats://c"),
     ],
 )
-def test_addresses_are_read_as_people_write_them(text, servers):
+def test_common_address_formats_are_accepted(text, servers):
     assert without_logins(read_addresses(text)) == servers
 
 
 @pytest.mark.parametrize(
     "text", ["", "nats://", "nats://a:99999", "nats://a:x", "http://a", "nats://a b", "nats://a " * 99]
 )
-def test_text_that_is_no_list_of_addresses_is_refused(text):
+def test_invalid_address_list_is_refused(text):
     with pytest.raises(ValueError, match="address"):
         read_addresses(text)
 

@@ -27,7 +27,7 @@ from tests.support.running import plan
 pytestmark = pytest.mark.processes
 
 
-def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_path):
+def test_file_manager_files_are_not_mistaken_for_servers_or_foreign_data(tmp_path):
     folder = DataFolder(tmp_path / "data")
     (folder.path / "lost+found").mkdir(parents=True)
     (folder.path / ".DS_Store").touch()
@@ -76,7 +76,7 @@ def test_share_that_cannot_sync_a_folder_can_still_be_written(tmp_path, monkeypa
     assert (tmp_path / "file").read_bytes() == b"kept"
 
 
-def test_sqlite_without_sqlite_schema_is_named_and_not_taken_for_damage(tmp_path, monkeypatch):
+def test_sqlite_without_sqlite_schema_is_reported_and_not_treated_as_damage(tmp_path, monkeypatch):
     monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 31, 1))
     assert "SQLite 3.33" in next(check_versions()).advice
     with pytest.raises(StoreError, match=r"needs 3\.33"):
@@ -84,7 +84,7 @@ def test_sqlite_without_sqlite_schema_is_named_and_not_taken_for_damage(tmp_path
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it plays macOS with the ps of Linux")
-def test_session_of_a_process_is_known_although_ps_of_macos_shows_none(monkeypatch):
+def test_process_session_is_found_although_macos_ps_omits_it(monkeypatch):
     def ps(command, **_how):
         row = [os.getpid(), os.getppid(), *([0] if "sess" in command[-1] else []), 1]
         return subprocess.CompletedProcess(command, 0, " ".join(map(str, row)))
@@ -108,7 +108,7 @@ def test_journal_beyond_the_limit_is_refused(tmp_path, monkeypatch, grows):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="the folders are those of Debian and Homebrew")
-def test_nats_server_is_found_where_debian_puts_it_although_a_user_has_no_sbin_in_the_path(monkeypatch):
+def test_debian_nats_server_is_found_without_sbin_in_the_path(monkeypatch):
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     program = "/usr/sbin/nats-server"
     monkeypatch.setattr(os.path, "exists", lambda path: path == program)
@@ -117,12 +117,12 @@ def test_nats_server_is_found_where_debian_puts_it_although_a_user_has_no_sbin_i
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_manual_says_how_to_start_a_download_that_the_system_holds_back(language):
+def test_manual_explains_how_to_run_a_download_that_the_system_blocks(language):
     page = documents()[f"{language}/running.md"].decode()
     assert [cure for cure in ("chmod +x", "com.apple.quarantine") if cure not in page] == []
 
 
-def test_no_workflow_needs_a_runner_whose_end_is_announced():
+def test_no_workflow_uses_a_deprecated_runner():
     workflows = list(Path(__file__).parents[2].glob(".github/workflows/*.yml"))
     assert workflows
     assert [path.name for path in workflows if "ubuntu-22.04" in path.read_text("utf-8")] == []

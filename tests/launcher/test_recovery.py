@@ -56,7 +56,7 @@ def test_folder_is_refused_while_one_of_its_servers_runs_as_its_own_program(data
         pass
 
 
-def test_servers_that_cannot_be_read_at_the_moment_are_not_called_lost(data, tmp_path):
+def test_temporarily_unreadable_servers_are_not_reported_as_lost(data, tmp_path):
     for name in ("s1", "s2", "s3"):
         file = data / "servers" / name / FILE_NAME
         file.rename(file.with_name("aside"))
@@ -67,7 +67,7 @@ def test_servers_that_cannot_be_read_at_the_moment_are_not_called_lost(data, tmp
     assert "restore" not in str(caught.value)
 
 
-def test_damaged_servers_are_called_lost(data, tmp_path):
+def test_damaged_servers_are_reported_as_lost(data, tmp_path):
     for name in ("s1", "s2", "s3"):
         (data / "servers" / name / FILE_NAME).write_bytes(b"x" * 5000)
     with pytest.raises(FolderError, match=r"No server is left: .*coreto restore"):

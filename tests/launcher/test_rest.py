@@ -54,7 +54,7 @@ def assert_at_rest(mine):
 
 
 @pytest.mark.parametrize("arrangement", ARRANGEMENTS)
-def test_roles_at_rest_wake_up_only_for_their_heartbeats(arrangement):
+def test_idle_roles_wake_up_only_for_heartbeats(arrangement):
     others = workers()
     with running(ARRANGEMENTS[arrangement]()):
         time.sleep(1)
@@ -78,7 +78,7 @@ def recorded_heartbeats(cluster):
 
 
 @pytest.mark.parametrize("reason", ["fault", "look at the messages", "page"])
-def test_heartbeats_are_recorded_only_after_a_reason(reason):
+def test_heartbeats_are_recorded_only_after_a_triggering_event(reason):
     with running(replace(plan(), detailed=True, heartbeats=False)) as cluster:
         control = ControlClient(cluster.folder.control)
         with PlainClient(cluster.context, cluster.broker) as client:

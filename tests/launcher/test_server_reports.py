@@ -88,7 +88,7 @@ def test_server_cut_off_by_an_experiment_does_not_suggest_checking_the_firewall(
     assert "firewall" not in told
 
 
-def test_new_server_without_a_coordinator_points_to_status_and_names_no_former_voters(life):
+def test_new_server_without_a_coordinator_suggests_status_and_omits_former_voters(life):
     blank = status(quorum=False) | {"role": "learner", "last": 0}
     life.on_status(blank, 0.0)
     (told,) = life.on_status(blank, FIRST_REMINDER_SECONDS)

@@ -50,7 +50,7 @@ def test_damaged_file_is_set_aside_as_it_is(folder):
     assert [file.name for file in folder.server("s1").iterdir()] == ["server.1.db"], "nothing shows that it is ours"
 
 
-def test_reset_that_a_person_has_confirmed_deletes_the_copies_too(folder):
+def test_confirmed_reset_also_deletes_the_copies(folder):
     blank_disk(folder, "s1")
     with OfflineFolder(folder.path) as offline:
         reset(offline, [], keeps_last_copy=False)
@@ -65,7 +65,7 @@ def test_database_of_another_program_is_not_reset(tmp_path):
     assert (tmp_path / FILE_NAME).exists()
 
 
-def test_copy_is_advised_only_while_it_has_more_than_the_servers(folder):
+def test_copy_is_suggested_only_while_it_has_more_data_than_the_servers(folder):
     with opened(folder.server("s1")) as store:
         former = store.bootstrap_record()
     blank_disk(folder, "s1")

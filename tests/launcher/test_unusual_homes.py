@@ -12,7 +12,7 @@ from coreto.prompt.screen.input_history import typed_history
 from coreto.store.copies import sqlite_uri
 
 
-def test_disk_without_locks_is_named_by_the_start_and_by_the_doctor(tmp_path, monkeypatch):
+def test_startup_and_doctor_report_a_disk_without_locking(tmp_path, monkeypatch):
     def refuse(*_):
         raise OSError(errno.ENOLCK, "No locks available")
 
@@ -52,7 +52,7 @@ def test_warning_about_a_full_disk_has_the_current_figure():
     assert around.warnings["disk"].free == 0
 
 
-def test_history_stores_invalid_bytes_as_question_marks_and_joins_the_halves_of_an_emoji(tmp_path):
+def test_history_replaces_invalid_bytes_and_joins_surrogate_pairs(tmp_path):
     history = typed_history(tmp_path / "history", print)
     history.store_string("caf\udce9")
     history.store_string("\ud83d\udc4b")

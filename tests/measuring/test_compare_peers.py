@@ -68,7 +68,7 @@ def test_every_system_gets_the_same_bursts_in_the_same_order():
     assert len(jobs["a"]) == 1 + 2 * len(compare.CASES) * len(compare.ENTRANCES)
 
 
-def test_rate_of_a_burst_counts_from_its_first_request_to_its_last_reply():
+def test_burst_rate_is_measured_from_first_request_to_last_reply():
     assert burst_figures([12.0, 11.0, 14.0], [1.0, 1.0, 0.5])["rate"] == 3 / 4
 
 

@@ -38,7 +38,7 @@ def log():
     ],
 )
 @pytest.mark.parametrize("by_teacher", [False, True])
-def test_change_is_for_the_creator_and_the_teacher(log, asked, rule, for_teacher, by_teacher):
+def test_only_the_creator_and_the_teacher_can_change_a_channel(log, asked, rule, for_teacher, by_teacher):
     rule = for_teacher if by_teacher else rule
     assert change(log, *asked.split(), by_teacher=by_teacher) == (
         "refused" if rule else "ok",
@@ -48,12 +48,12 @@ def test_change_is_for_the_creator_and_the_teacher(log, asked, rule, for_teacher
     )
 
 
-def test_old_command_gives_a_channel_of_everybody_to_its_sender(log):
+def test_old_command_makes_its_sender_the_owner_of_an_unowned_channel(log):
     change(log, "bia", "geral", "topic", "x", keeps_creator=False)
     assert log.rows("channels")["geral",] == ("bia", "x", "geral")
 
 
-def test_topic_and_new_name_are_noted_under_the_id_of_the_channel(log):
+def test_topic_and_new_name_are_stored_under_the_channel_id(log):
     created = log.chat.applied
     change(log, "ana", "hers", "topic", "x")
     change(log, "ana", "hers", "rename", "new")

@@ -60,7 +60,7 @@ def admitted(asked, least):
     ("host", "status"),
     [(PLACE, 200), ("LOCALHOST:9", 200), ("[::1]", 200), (f"{NAME}:9", 200), (f"{HERE}:9", 421), ("a b", 421)],
 )
-def test_only_our_own_names_get_an_answer(host, status):
+def test_only_our_own_host_names_are_accepted(host, status):
     assert guarded(request(Host=host)).status == status
 
 
@@ -122,7 +122,7 @@ def test_only_an_unexpected_error_of_a_route_is_reported():
         ("wrong", HERE, [403, 403, 403]),
     ],
 )
-def test_key_opens_the_routes_up_to_its_level_and_teaches_only_on_this_computer(key, remote, rights):
+def test_key_grants_routes_up_to_its_level_and_teacher_rights_only_locally(key, remote, rights):
     answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in ACCESS_LEVELS]
     assert [getattr(answer, "access_level", answer) for answer in answers] == rights
 
@@ -132,7 +132,7 @@ def test_request_without_a_key_reaches_only_the_open_routes():
     assert admitted(request(remote=None), None) == RouteCall("chat", "", {"a": "query", "b": "path"}, b"", "")
 
 
-def test_open_route_ignores_the_teachers_key_and_gets_the_body_of_a_post():
+def test_open_route_ignores_the_teachers_key_and_receives_the_post_body():
     asked = request("POST", **{KEY_HEADER: "teach", TAB_HEADER: "tab"})
     assert admitted(asked, None) == RouteCall("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
 
@@ -150,6 +150,6 @@ def test_connection_is_local_only_if_both_ends_are_known_and_have_one_address():
     assert not any(map(is_local, others))
 
 
-def test_browser_that_gives_up_is_no_error_of_ours():
+def test_browser_disconnect_is_not_reported_as_an_error():
     reported = []
     assert (guarded(request(Host=PLACE), ConnectionResetError(), reported).status, reported) == (400, [])

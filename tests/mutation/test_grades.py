@@ -30,7 +30,7 @@ def group(trouble="", is_whole=True, **results):
         *((result, Grade(0, 2, 2, ("P4",))) for result in ("no verdict", "not reached")),
     ],
 )
-def test_result_earns_its_points_loses_them_or_leaves_them_open(result, grade):
+def test_result_earns_loses_or_leaves_open_its_points(result, grade):
     assert grade_of({"P4": result, "P5": "no verdict", "P6": "no verdict"}, {"P4": 2.0, "P5": 0.0, "P7": 1.0}) == grade
 
 
@@ -39,7 +39,7 @@ def test_points_are_rounded_to_nine_places():
     assert grade_of({"P4": "ok"}, {"P4": 1 / 3}).points == 0.333333333
 
 
-def test_decisions_replace_results_in_every_report_and_name_those_that_the_check_has_changed_since():
+def test_decisions_override_results_in_every_report_and_outdated_ones_are_flagged():
     before = group(P4="wrong", P5="ok", C1="no verdict", S1="no verdict", S2="no verdict")
     decisions = [
         Decision("g", "P4", "ok", " saw\nit ", checked="no verdict"),
@@ -57,7 +57,7 @@ def test_decisions_replace_results_in_every_report_and_name_those_that_the_check
     assert after.grade({"P4": 1, "P5": 2, "C1": 4, "S1": 8, "S2": 16}) == Grade(11, 27, 31, ("S2",))
 
 
-def test_group_that_only_starts_has_no_grade_until_the_teacher_decides():
+def test_group_whose_system_only_starts_has_no_grade_until_the_teacher_decides():
     started = group(P1="ok", P2="ok", P4="no verdict")
     assert started.grade({"P1": 1}) is started.count("ok") is None
     assert started.decided({"P1": Decision("g", "P1", "ok")}).grade({"P1": 1}) == Grade(1, 1, 1, ())
@@ -84,6 +84,6 @@ def test_class_passes_only_if_everything_ran_and_nothing_is_broken_or_open(other
 
 
 @pytest.mark.parametrize(("hand_in", "resubmitted"), [("", ()), ("second", ()), ("first", ("P4",))])
-def test_decision_about_an_earlier_hand_in_is_named(hand_in, resubmitted):
+def test_decision_about_an_earlier_submission_is_flagged(hand_in, resubmitted):
     results = GroupResults("g", group(P4="wrong").reports, hand_in="second")
     assert results.decided({"P4": Decision("g", "P4", "ok", hand_in=hand_in)}).resubmitted == resubmitted

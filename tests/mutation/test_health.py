@@ -8,7 +8,7 @@ from tests.support.tools import needs, require
 
 
 @needs("node")
-def test_page_concludes_the_majority_and_the_fate_of_a_message_from_a_state():
+def test_web_interface_derives_majority_and_message_outcome_from_the_state():
     command = [require("node"), Path(__file__).with_name("health.js")]
     done = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=END_SECONDS, check=False)
     assert done.returncode == 0, done.stderr

@@ -44,7 +44,7 @@ def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
     assert not coordinator_state.check_quorum.has_quorum(later)
 
 
-def test_new_voters_hold_nothing_until_they_answer():
+def test_new_voters_count_no_entries_until_they_answer():
     b, coordinator_state = establishing()
     change_voters(b, "bde")
     coordinator_state.advance_commit_index()
@@ -57,7 +57,7 @@ def test_only_voter_is_its_own_quorum():
     assert a.node.replica.coordinator_state.check_quorum.has_quorum(a.time.now + 2 * TIMEOUT)
 
 
-def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
+def test_only_new_entries_on_a_voter_count_as_noop_progress():
     b = server_with_log([batch_of(1, 1, [Noop(), Noop()])])
     made = stand(b, "a", "c")
     b.hear(promise(b, "a"))
@@ -116,7 +116,7 @@ def test_new_voters_that_were_sent_nothing_confirm_no_read():
     assert coordinator_state.quorum_acked_seq == 0
 
 
-def test_prompt_acknowledgement_of_a_full_message_doubles_the_size_of_the_next():
+def test_fast_ack_of_a_full_message_doubles_the_next_message_size():
     b, coordinator_state = establishing()
     size = coordinator_state._peers[replica("a")].message_size
     size.limit = 1000

@@ -43,7 +43,9 @@ def test_no_writer_is_forgotten_while_there_is_room(lesson, monkeypatch):
 
 
 @pytest.mark.parametrize(("hides_newcomers", "index", "listed_until"), [(False, 9, 0), (True, 2, 2)])
-def test_close_of_an_older_log_closes_the_class_and_hides_no_newcomers(lesson, hides_newcomers, index, listed_until):
+def test_close_command_in_an_old_log_closes_the_class_without_hiding_newcomers(
+    lesson, hides_newcomers, index, listed_until
+):
     tables = lesson.node.chat.tables
     command = SimpleNamespace(action="close", target="", hides_newcomers=hides_newcomers)
     for row in moderation.rows_for_decision(command, index, tables):

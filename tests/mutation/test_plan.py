@@ -18,14 +18,14 @@ def test_container_without_a_network_gets_none(tmp_path):
     assert "networks" not in service
 
 
-def test_smallest_limit_of_memory_is_a_limit(tmp_path):
+def test_smallest_memory_limit_is_enforced(tmp_path):
     assert written(planned(tmp_path, a={"mem_limit": "1"}))["services"]["a"]["mem_limit"] == 1
 
 
-def test_empty_config_stays_a_text(tmp_path):
+def test_empty_config_stays_a_string(tmp_path):
     assert written(planned(tmp_path, top={"configs": {"c": {}}}, a={}))["configs"] == {"c": {"content": ""}}
 
 
-def test_emoji_is_written_as_itself(tmp_path):
+def test_emoji_is_written_unescaped(tmp_path):
     """JSON would escape it as two surrogates, which YAML does not allow."""
     assert "🙂" in planned(tmp_path, a={"command": ["🙂"]}).run_file({"default": "10.0.0.2"})

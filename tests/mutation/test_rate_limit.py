@@ -18,7 +18,7 @@ def writes(limit, now, machine=HOME, count=int(MACHINE_BURST) + 1):
     return sum(limit.take_token(f"{machine} {now} {number}".encode(), now, machine) for number in range(count))
 
 
-def test_rate_of_one_request_a_second_is_a_limit():
+def test_rate_of_one_request_per_second_is_enforced():
     limit = RateLimit(1.0)
     assert sum(limit.take_token(b"ana", 0.0) for _ in range(100)) == BURST
 

@@ -62,11 +62,11 @@ def test_proof_counts_only_with_the_owners_secret_and_on_this_computer(name, sen
     ("bound", "rate", "source"),
     [("tcp://127.0.0.1:1", 0.0, ""), ("tcp://127.0.0.1:1", 5.0, "127.0.0.1"), ("tcp://0.0.0.0:1", 0.0, "127.0.0.1")],
 )
-def test_loopback_is_no_computer_where_everybody_is_there(bound, rate, source):
+def test_shared_loopback_address_does_not_identify_a_computer(bound, rate, source):
     assert sources({b"plain": "127.0.0.1"}, bound=bound, rate=rate).of(b"plain") == source
 
 
-def test_only_so_many_proofs_are_remembered(monkeypatch):
+def test_number_of_remembered_proofs_is_limited(monkeypatch):
     monkeypatch.setattr(sources_module, "VERIFIED_IDS_MAX", 2)
     senders = {OWNER.new_routing_id(): HERE for _ in range(3)}
     first, second, third = senders
@@ -110,7 +110,7 @@ class Entrance:
         ((b"", "", True), "remove", ""),
     ],
 )
-def test_everybody_changes_the_members_only_at_a_port_that_needs_no_key(route, service, source):
+def test_anyone_can_change_members_only_on_a_port_without_a_key(route, service, source):
     entrance = Entrance()
     entrance.ask(route, service)
     assert entrance.taken == [(route, source, NOW, route[2])]
@@ -134,7 +134,7 @@ def test_writes_of_one_computer_are_limited_together_except_the_teachers(source,
     assert count - len(entrance.taken) == refused
 
 
-def test_each_client_over_the_limit_is_told_so_after_a_pause():
+def test_client_over_the_limit_is_refused_after_a_delay():
     entrance, routes = Entrance(), [(b"ana", "", True), (b"bia", "", True)]
     for route in routes * (int(BURST) + 1):
         entrance.ask(route)
@@ -167,7 +167,7 @@ def test_each_client_over_the_limit_is_told_so_after_a_pause():
         ("ipc://broker", "ipc://s1", True, True),
     ],
 )
-def test_proof_is_shown_to_no_other_computer(monkeypatch, broker, address, with_proof, without):
+def test_proof_is_never_sent_to_another_computer(monkeypatch, broker, address, with_proof, without):
     monkeypatch.setattr(socket, "gethostname", lambda: "this-computer")
 
     def may_enter(name):
@@ -182,7 +182,7 @@ def test_proof_is_shown_to_no_other_computer(monkeypatch, broker, address, with_
 
 
 @pytest.mark.parametrize(("rate", "admitted"), [(1.0, 0), (0.0, 3 * BURST)])
-def test_new_rate_applies_at_once_and_the_same_rate_refills_nothing(rate, admitted):
+def test_new_rate_applies_immediately_and_an_unchanged_rate_does_not_refill(rate, admitted):
     entrance = Entrance()
     entrance.clients.set_rate_limit(2.0)
     entrance.clients.set_rate_limit(1.0)

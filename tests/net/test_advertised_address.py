@@ -37,14 +37,14 @@ def hosts(monkeypatch):
 
 
 @pytest.mark.parametrize(("chosen", "moments"), STORIES.values(), ids=STORIES)
-def test_address_returns_to_the_network_of_the_room(hosts, chosen, moments):
+def test_address_switches_back_to_the_classroom_network(hosts, chosen, moments):
     hosts[:] = moments[0][0]
     address = RoomAddress(chosen)
     for hosts[:], expected in moments:
         assert address.current() == expected, hosts
 
 
-def test_network_that_was_left_out_never_stands_in(hosts):
+def test_excluded_network_is_never_used_as_a_fallback(hosts):
     hosts[:] = [WIFI, CABLE]
     address = RoomAddress(WIFI, allows_fallback=False)
     hosts[:] = [CABLE]
@@ -54,7 +54,7 @@ def test_network_that_was_left_out_never_stands_in(hosts):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_after_any_changes_the_room_gets_its_own_network_or_else_a_connected_one(monkeypatch, seed):
+def test_classroom_network_is_preferred_over_other_connected_networks_after_any_changes(monkeypatch, seed):
     chance, present, unplugged = random.Random(seed), [WIFI], []
     pretend_addresses(monkeypatch, lambda: {host: INTERFACES[host] for host in present}, unplugged)
     address = RoomAddress()

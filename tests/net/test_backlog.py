@@ -77,7 +77,7 @@ def test_oldest_messages_arrive_after_the_pause_with_their_sender(context, launc
     assert worker.heard == [("127.0.0.1", number) for number in (*kept, 999)]
 
 
-def test_connection_with_a_whole_message_in_the_backlog_is_no_suspect(context):
+def test_connection_with_a_complete_backlogged_message_is_not_suspected(context):
     with context.socket(zmq.PULL) as socket, context.socket(zmq.PUSH) as client:
         client.connect(f"tcp://127.0.0.1:{socket.bind_to_random_port('tcp://127.0.0.1')}")
         client.send(b"first")

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.processes
 SECONDS = 60.0
 
 
-def test_wait_ends_even_if_its_time_is_over_just_as_it_begins():
+def test_wait_ends_even_if_it_times_out_immediately():
     def sleep_often():
         for step in range(3000):
             cancellation.sleep(step % 300 * 1e-7)

@@ -35,7 +35,7 @@ print(json.dumps([list(own_interfaces().values()), room_host(), room_host('10.0.
     os.name != "posix" or not Path("/dev/net/tun").exists() or os.geteuid() != 0,
     reason="only root on Linux can make interfaces",
 )
-def test_linux_tells_unplugged_cards_and_tunnels_of_any_name():
+def test_linux_detects_unplugged_cards_and_tunnels_with_any_name():
     said = subprocess.check_output(["unshare", "-n", "sh", "-ec", LINKS, sys.executable], timeout=60)
     found, *shown = json.loads(said)
     found = {one[0]: Interface(*one) for one in found}
@@ -44,7 +44,7 @@ def test_linux_tells_unplugged_cards_and_tunnels_of_any_name():
     assert shown == ["10.0.4.2"] * 2
 
 
-def test_this_system_says_that_its_loopback_is_connected():
+def test_loopback_is_reported_as_connected():
     assert interfaces.list_interfaces()["127.0.0.1"].is_connected
 
 
@@ -58,7 +58,7 @@ def test_this_system_says_that_its_loopback_is_connected():
     ],
     ids=["active", "unplugged", "switched off", "tunnel"],
 )
-def test_answers_of_macos(monkeypatch, flags, media, expected):
+def test_macos_interface_data_is_parsed(monkeypatch, flags, media, expected):
     def ioctl(request, _name):
         if request & 0xFF == 17:
             return struct.pack("H14x", flags)
@@ -94,7 +94,7 @@ class IfRow(ctypes.Structure):
     [(6, 5, 1, (True, False)), (6, 21, 2, (False, False)), (6, 0, 1, (True, True)), (71, 0, 1, (True, False))],
     ids=["card", "unplugged", "VPN that acts as Ethernet", "hotspot"],
 )
-def test_answers_of_windows(monkeypatch, kind, flags, status, expected):
+def test_windows_interface_data_is_parsed(monkeypatch, kind, flags, status, expected):
     row = bytes(IfRow(type=kind, flags=flags, oper_status=status))
     monkeypatch.setattr(interfaces, "_get_if_entry", lambda _index: row)
     assert (len(row), interfaces._describe_on_windows("x", 1)[1:]) == (interfaces._IF_ROW2_BYTES, expected)
@@ -104,7 +104,7 @@ def forbidden(*_arguments):
     raise PermissionError
 
 
-def test_sandbox_that_hides_the_interfaces_leaves_none(monkeypatch):
+def test_sandbox_that_hides_interfaces_gives_an_empty_list(monkeypatch):
     monkeypatch.setattr("ifaddr.get_adapters", forbidden)
     assert interfaces.list_interfaces() == {}
 

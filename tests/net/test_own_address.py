@@ -36,7 +36,7 @@ def adapters(monkeypatch):
         *("Fortinet SSL VPN Virtual Ethernet Adapter", "Cisco AnyConnect Virtual Miniport Adapter for Windows x64"),
     ],
 )
-def test_virtual_interface_with_the_route_is_not_shown_to_the_room(adapters, name):
+def test_virtual_interface_with_the_default_route_is_not_advertised(adapters, name):
     adapters((name, OTHER), ("lo", LOOPBACK), ("Bluetooth Device", "169.254.3.4"), ("en0", ROOM))
     assert room_host() == ROOM
     assert own_addresses() == [ROOM, "169.254.3.4", OTHER]
@@ -67,5 +67,5 @@ def test_real_interfaces_are_listed_without_looking_up_a_name(monkeypatch):
     assert LOOPBACK not in own_addresses()
 
 
-def test_host_is_here_only_if_it_is_our_address_or_our_name():
+def test_host_is_local_only_if_it_is_our_address_or_name():
     assert [is_here(host) for host in (socket.gethostname(), "another-computer", "192.0.2.1")] == [True, False, False]

@@ -35,7 +35,7 @@ def test_same_seed_delays_the_same_minority_of_the_threads():
     assert max(delays) <= THREAD_START.seconds_max
 
 
-def test_child_process_draws_the_delays_of_its_parents_seed():
+def test_child_process_uses_its_parents_delay_seed():
     delays = start_delays("1")
     program = f"from coreto.net.seeded_delays import *; print(is_on, [draw_delay(n, THREAD_START) for n in {NAMES}])"
     printed = subprocess.check_output([PYTHON, "-c", program], text=True, env=environment(), timeout=END_SECONDS)

@@ -233,7 +233,7 @@ def test_unclosed_socket_does_not_prevent_the_program_from_exiting():
     wait_until(lambda: context.closed, "the end of the context without the socket")
 
 
-def test_late_end_of_a_context_is_not_taken_for_an_open_socket(monkeypatch):
+def test_slow_context_shutdown_is_not_mistaken_for_an_open_socket(monkeypatch):
     context = make_context()
     context.socket(zmq.PAIR).close()
     term = zmq.Context.term
@@ -248,12 +248,12 @@ def test_late_end_of_a_context_is_not_taken_for_an_open_socket(monkeypatch):
     assert context.closed
 
 
-def test_misuse_of_a_socket_is_not_taken_for_a_full_queue(context):
+def test_socket_misuse_is_not_mistaken_for_a_full_queue(context):
     with context.socket(zmq.SUB) as subscriber, pytest.raises(zmq.ZMQError):
         send(subscriber, [b"oi"])
 
 
-def test_client_port_of_windows_closes_a_silent_connection_when_the_manual_says(context, monkeypatch):
+def test_windows_client_port_closes_a_silent_connection_after_the_documented_time(context, monkeypatch):
     """Windows sends ten probes, whatever number is asked for."""
     monkeypatch.setattr("coreto.net.sockets.sys", SimpleNamespace(platform="win32"))
     with bound_socket(context, zmq.ROUTER, [], "--frontend", from_clients=True) as router:

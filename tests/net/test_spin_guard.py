@@ -25,7 +25,7 @@ def test_past_deadline_or_unread_message_leads_to_growing_pauses(deadline, had_i
     assert found[20] == found[-1] == PAUSE_MAX
 
 
-def test_turns_that_read_or_move_their_deadline_or_wait_never_pause():
+def test_productive_or_waiting_turns_never_pause():
     assert not any(pauses([(1.0, 0.5, turn, True) for turn in range(100)]))
     assert not any(pauses([(turn + 1.0, float(turn), 0, False) for turn in range(100)]))
     assert not any(pauses([(1.0, 2.0, 0, False)] * 100))
@@ -45,7 +45,7 @@ class Deaf(Worker):
 
 
 @pytest.mark.parametrize("kind", [Overdue, Deaf])
-def test_thread_with_such_a_fault_wakes_only_after_each_pause(kind):
+def test_spinning_thread_wakes_only_after_each_pause(kind):
     with zmq.Context() as context:
         worker, began = kind("faulty", context), time.monotonic()
         worker.start()

@@ -27,7 +27,7 @@ def registry(monkeypatch):
 
 
 @pytest.mark.parametrize("system", WORDS)
-def test_doctor_and_a_server_without_contact_name_only_the_blocks_of_their_system(monkeypatch, registry, system):
+def test_doctor_and_isolated_server_mention_only_blockers_for_their_os(monkeypatch, registry, system):
     monkeypatch.setattr(sys, "platform", system)
     (finding,) = doctor.check_firewall(5555)
     for text in (finding.found, system_blocks.no_contact_advice()):
@@ -46,7 +46,7 @@ def test_doctor_and_a_server_without_contact_name_only_the_blocks_of_their_syste
         ("coreto.exe", "other.exe", False),
     ],
 )
-def test_block_rule_is_named_with_the_command_that_deletes_it_when_others_are_invited(registry, old, new, blocks):
+def test_invitation_reports_a_firewall_block_rule_and_how_to_delete_it(registry, old, new, blocks):
     registry[system_blocks.FIREWALL_RULES_KEY] = {"TCP Query User": BLOCK_RULE.replace(old, new)}
     command = f'delete rule name=all dir=in program="{PROGRAM}"'
     assert (command in invitation_lines("192.168.0.10", 5555)[-1]) == blocks
@@ -54,7 +54,7 @@ def test_block_rule_is_named_with_the_command_that_deletes_it_when_others_are_in
 
 @pytest.mark.parametrize("state", [0, 1, 2])
 @pytest.mark.expects_crash("ImportError", "KeyError")
-def test_smart_app_control_is_named_only_while_it_is_on(registry, state):
+def test_smart_app_control_is_mentioned_only_while_it_is_on(registry, state):
     registry[system_blocks.APP_CONTROL_KEY] = {"VerifiedAndReputablePolicyState": state}
     error = explain(ImportError("DLL load failed while importing _zmq: Uma política bloqueou este arquivo."))
     assert ("Smart App Control" in str(error), len(list(doctor.check_app_control()))) == (state == 1, state == 1)
@@ -65,7 +65,7 @@ def test_smart_app_control_is_named_only_while_it_is_on(registry, state):
     ("system", "host", "is_named"),
     [("darwin", "lab-01", True), ("darwin", "127.0.0.1", False), ("linux", "lab-01", False)],
 )
-def test_mac_that_reaches_no_other_machine_is_told_of_the_permission(monkeypatch, capsys, system, host, is_named):
+def test_isolated_mac_gets_a_hint_about_the_network_permission(monkeypatch, capsys, system, host, is_named):
     monkeypatch.setattr(sys, "platform", system)
     show_failure(UnreachableError("No answer.", "silence"), argparse.Namespace(command="chat", host=host))
     assert ("Local Network" in capsys.readouterr().err) == is_named

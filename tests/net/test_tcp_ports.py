@@ -69,5 +69,5 @@ def test_listener_on_another_single_address_leaves_the_port_free():
         assert is_free("127.0.0.1", port)
 
 
-def test_number_that_is_no_port_is_not_free():
+def test_invalid_port_number_is_not_free():
     assert not is_free("127.0.0.1", 70_000)

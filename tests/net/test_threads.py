@@ -38,7 +38,7 @@ def test_closed_group_has_stopped_and_joined_its_threads():
 
 
 @pytest.mark.expects_crash("ExceptionGroup")
-def test_owner_gets_the_path_of_a_record_with_every_cause_and_without_data(log):
+def test_crash_report_has_the_log_path_and_every_cause_but_no_user_data(log):
     failures, secret = [], "a private message"
     with ThreadGroup(failures.append) as group:
         group.start("clumsy", lambda: fail_with(secret))
@@ -65,7 +65,7 @@ def test_log_that_cannot_be_written_is_not_offered(log):
 
 
 @pytest.mark.expects_crash("PermissionError")
-def test_failure_that_the_system_caused_is_not_called_a_bug(log):
+def test_system_failure_is_not_reported_as_a_bug(log):
     failure = ThreadError("s1", PermissionError(13, "Permission denied", "notes"))
     assert "The system refused an operation (notes: Permission denied)" in str(failure)
 

@@ -43,7 +43,7 @@ def test_second_role_waits_until_the_first_has_ended_its_turn(endless_wait):
     assert (was_waiting, waiting.is_alive()) == (True, False)
 
 
-def test_role_that_never_ends_its_turn_costs_the_others_one_wait_in_all(monkeypatch):
+def test_stuck_role_delays_the_others_only_once(monkeypatch):
     stuck, second, third = takers(3)
     stuck.begin()
     within(SECONDS, second.begin, "the wait for a turn")
@@ -54,7 +54,7 @@ def test_role_that_never_ends_its_turn_costs_the_others_one_wait_in_all(monkeypa
     assert third.end(), "the late end of a turn has ended that of another role"
 
 
-def test_turn_is_free_until_the_outermost_suspension_is_over(endless_wait):
+def test_turn_stays_released_until_the_outermost_suspension_ends(endless_wait):
     first, second = takers(2)
     first.begin()
     with first.suspended:
@@ -117,7 +117,7 @@ def kill(worker):
 
 @pytest.mark.parametrize("disturb", [lambda worker: None, pause, crash, kill], ids=["idle", "pause", "crash", "kill"])
 @pytest.mark.expects_crash("RuntimeError")
-def test_worker_that_does_not_run_holds_no_turn(context, launch, endless_wait, disturb):
+def test_stopped_worker_does_not_hold_a_turn(context, launch, endless_wait, disturb):
     lock = TurnLock()
     first, second = launch(Echo("first", context, lock)), launch(Echo("second", context, lock))
     first.push(b"hello")
@@ -128,7 +128,7 @@ def test_worker_that_does_not_run_holds_no_turn(context, launch, endless_wait, d
         assert second.handled.get(timeout=SECONDS) == message
 
 
-def test_role_knows_while_an_overtaken_one_is_still_running():
+def test_role_detects_that_an_overtaken_role_is_still_running():
     slow, other = takers(2)
     slow.begin()
     within(SECONDS, other.begin_leftovers, "the wait for a turn")

@@ -77,7 +77,7 @@ def test_control_messages_are_handled_in_order(recorder):
     assert [recorder.next() for _ in range(100)] == [("told", b"%d" % number) for number in range(100)]
 
 
-def test_paused_worker_confirms_its_pause_but_no_command_that_still_waits(recorder):
+def test_paused_worker_confirms_the_pause_but_not_pending_commands(recorder):
     recorder.on_mark = lambda number: recorder.happened.put(("confirmed", number))
     first, second = encode_command(Mark(1)), encode_command(Mark(2))
     recorder.pause()
@@ -234,7 +234,7 @@ def test_worker_stopped_before_its_start_does_not_open_sockets(context):
     assert worker.failure is None
 
 
-def test_command_to_a_busy_thread_is_carried_out_or_refused_aloud(context, monkeypatch):
+def test_command_to_a_busy_thread_either_runs_or_raises(context, monkeypatch):
     monkeypatch.setattr("coreto.net.worker.COMMANDS_MAX", 10)
     gate = threading.Event()
 
@@ -255,7 +255,7 @@ def test_command_to_a_busy_thread_is_carried_out_or_refused_aloud(context, monke
     assert worker.join()
 
 
-def test_start_that_hangs_is_given_up(context, monkeypatch):
+def test_hanging_start_times_out(context, monkeypatch):
     monkeypatch.setattr("coreto.net.worker.START_SECONDS", 0.0)
     worker, released = Recorder(context), threading.Event()
     monkeypatch.setattr(worker, "open", released.wait)

@@ -93,7 +93,7 @@ def test_names_and_the_teachers_rights_move_to_the_new_first_machine(room):
 
 
 @pytest.mark.nightly("a further second day; CI has that of test_lab_manual.py")
-def test_teacher_who_starts_first_is_told_whom_to_wait_for(lab):
+def test_teacher_who_starts_first_is_told_which_servers_to_wait_for(lab):
     lab.write(lab.teacher)
     for machine in (lab.third, lab.second, lab.first):
         machine.running[0].end()
@@ -120,7 +120,7 @@ def test_teacher_who_starts_first_is_told_whom_to_wait_for(lab):
 
 
 @pytest.mark.nightly("waits until a server gives the first machine up")
-def test_advice_to_take_over_names_the_servers_own_address_and_is_withdrawn(room):
+def test_takeover_advice_uses_the_servers_own_address_and_is_later_withdrawn(room):
     room.start_teacher("--servers", "1").shows("You are in geral")
     room.add_servers()
     window = room.second.running[0]
@@ -132,7 +132,7 @@ def test_advice_to_take_over_names_the_servers_own_address_and_is_withdrawn(room
 
 
 @further_take_over
-def test_join_code_alone_moves_no_server_and_gives_no_right(lab):
+def test_join_code_alone_cannot_move_servers_or_grant_rights(lab):
     student = lab.student.open("up", "--plain", "--take-over", lab.second.address, *lab.joining[2:])
     student.shows("the servers won't switch over automatically")
     student.shows("/quit")
@@ -182,7 +182,7 @@ def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_
     [(), pytest.param(("--listen", "10.77.0.1", "--processes"), marks=pytest.mark.nightly("a second way to start"))],
     ids=["double click", "one address"],
 )
-def test_invitation_follows_the_address_and_offers_the_others(room, flags):
+def test_invitation_follows_address_changes_and_lists_alternatives(room, flags):
     room.first.add_vpn()
     teacher = room.start_teacher("--servers", "1", *flags)
     teacher.shows("You are in geral")

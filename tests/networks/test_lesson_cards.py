@@ -46,7 +46,7 @@ def give(*names):
 
 
 @pytest.mark.nightly("a lesson on three machines; CI gives lessons on one")
-def test_partition_lesson_announces_true_answers_with_two_learners(tmp_path):
+def test_partition_lesson_shows_correct_answers_with_two_learners(tmp_path):
     teach("two-learners", tmp_path, give("partition"))
 
 
@@ -67,7 +67,7 @@ def test_learner_whose_window_was_closed_gets_no_role(tmp_path):
     ids=lambda names: names[-1],
 )
 @pytest.mark.release("30 lessons on up to five machines; the nightly run has two")
-def test_every_lesson_agrees_with_the_journal_in_every_room(kind, names, tmp_path):
+def test_every_lesson_matches_the_journal_in_every_lab_setup(kind, names, tmp_path):
     """Each group ends with a lesson that removes the coordinator, which then waits long before it takes over again."""
     teach(kind, tmp_path, give(*names))
 

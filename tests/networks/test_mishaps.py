@@ -40,7 +40,7 @@ def _isolation(hosts):
 @nightly_unless_repeated("CI operates the lab of the manual")
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("_isolation")
-def test_lab_keeps_its_promises_through_mishaps(tmp_path):
+def test_lab_keeps_its_guarantees_through_random_failures(tmp_path):
     with ThreadPoolExecutor(3) as pool:  # a lab mostly waits
         seeds = range(min(SEEDS_MAX, repetitions(1)))
         trials = [pool.submit(generate, tmp_path, seed, placeholder=QUICK_STEP) for seed in seeds]
@@ -63,13 +63,13 @@ def test_screens_agree_with_the_probe_while_a_follower_is_down_and_afterwards(tm
     assert any("the page shows Degraded · 2 of 3" in line for line in outcome.transcript)
 
 
-def test_each_advice_that_the_generator_needs_is_in_a_message():
+def test_all_advice_that_the_generator_needs_appears_in_a_message():
     with CATALOGUE.open("rb") as file:
         messages = "\n".join(message.id for message in read_po(file))
     assert [pattern for pattern in ADVICE if not re.search(pattern, messages)] == []
 
 
-def test_failure_is_shortened_to_the_steps_that_break_the_same_promise():
+def test_failure_is_shrunk_to_steps_that_break_the_same_guarantee():
     def run(plan):
         return Outcome(plan, "ours" if {"c", "j"} <= set(plan) else "another" * ("d" in plan), "", [], {})
 

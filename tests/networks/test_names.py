@@ -15,7 +15,7 @@ GRADE = "minha nota foi 3"
 
 
 @pytest.mark.nightly("a further lab with browsers; CI protects and mutes names in tests/prompt/names")
-def test_nobody_passes_for_the_teacher_a_mute_hits_the_offender_and_the_class_returns(room, browser):
+def test_teacher_cannot_be_impersonated_mutes_hit_the_offender_and_students_can_return(room, browser):
     with ExitStack() as stack:
         proxies = {machine: stack.enter_context(proxy_on(machine, room)) for machine in room.machines}
         window = stack.enter_context(windows(browser))

@@ -18,7 +18,7 @@ ADDRESS = r"http://127\S+#k=(\S+)\s"
 
 @pytest.mark.nightly("a further lab with a browser, which waits for a minute")
 @needs("chromium")
-def test_page_opens_the_cluster_follows_its_address_and_names_awaited_voters(room, tmp_path):
+def test_web_interface_opens_the_cluster_follows_its_address_and_lists_awaited_voters(room, tmp_path):
     def teach():
         with chromium() as browser:
             page = browser.new_page(locale="en", viewport={"width": 1280, "height": 720})
@@ -55,7 +55,7 @@ def test_page_opens_the_cluster_follows_its_address_and_names_awaited_voters(roo
     room.first.hosts.inside(room.first.name, teach)
 
 
-def test_browsers_that_gave_up_during_a_sleep_leave_no_traceback(room):
+def test_browser_disconnects_during_sleep_leave_no_traceback(room):
     key = room.start_teacher("--servers", "1").shows(ADDRESS)[1]
     room.teacher.shows("You are in geral")
     room.write_by_phone("bia", room.teacher)

@@ -43,7 +43,7 @@ MARKS = {
 
 
 @pytest.mark.parametrize("network", [pytest.param(name, marks=MARKS.get(name, ())) for name in NETWORKS])
-def test_terminal_phone_and_client_chat(room, network):
+def test_terminal_phone_and_client_can_chat_on_a_slow_network(room, network):
     """The terminal is connected before the network gets worse; the others connect through it."""
     room.start_teacher("--listen", room.first.address).shows("You are in geral")
     terminal = room.chat(room.first)

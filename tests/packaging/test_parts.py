@@ -113,7 +113,7 @@ def test_package_contains_the_licences_of_all_dependencies(tmp_path):
 
 
 @pytest.mark.parametrize("page", ["README.md", "README.pt.md"])
-def test_instructions_of_the_zip_name_its_own_files_and_ask_for_no_python(page, tmp_path):
+def test_zip_instructions_name_its_files_and_do_not_require_python(page, tmp_path):
     package.add_pages(tmp_path)
     text = (tmp_path / page).read_text("utf-8")
     assert all(name in text for name in ("coreto.exe", "coreto.command", "Coreto.desktop"))

@@ -252,7 +252,7 @@ def prompt(programs, settings, tmp_path):
         ),
     ],
 )
-def test_moved_program_restarts_a_server_and_goes_on_chatting_and_quits(prompt, kind, mishap):
+def test_moved_executable_can_restart_a_server_chat_and_quit(prompt, kind, mishap):
     program, process, ask = prompt(kind)
     mishap(program)
     assert "killed" in ask("/kill s3", "killed")
@@ -266,7 +266,7 @@ def test_moved_program_restarts_a_server_and_goes_on_chatting_and_quits(prompt, 
 
 @pytest.mark.nightly("CI moves both programs under a cluster of threads")
 @pytest.mark.parametrize(("kind", "mishap"), [("folder", move_away), ("file", replace_by_another)])
-def test_moved_program_says_why_it_cannot_start_a_process_and_goes_on_chatting(prompt, kind, mishap):
+def test_moved_executable_explains_a_failed_process_start_and_keeps_chatting(prompt, kind, mishap):
     program, process, ask = prompt(kind, "--processes")
     children = Path("/proc").glob("[0-9]*/cmdline")
     s1 = next(int(file.parent.name) for file in children if is_process_of("s1", program, file))

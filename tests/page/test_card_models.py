@@ -57,7 +57,7 @@ def after(*events, facts=(), ahead=None, ago=0, voters="abcde", learners="z", wa
     return card_models(frames, list(facts), typed)
 
 
-def test_page_gives_the_usual_cluster_the_roles_that_a_file_is_checked_with():
+def test_web_interface_and_file_validation_assign_the_same_roles():
     cast = after(voters=("s1", "s2", "s3"), learners="")["cast"]
     assert cast == {role: list(names) for role, names in DEFAULT_SERVERS_BY_ROLE.items()}
 
@@ -70,14 +70,14 @@ def test_roles_count_neither_a_learner_nor_a_dead_voter():
     }  # fmt: skip
 
 
-def test_check_that_confirms_nobody_in_time_leaves_no_role_vacant():
+def test_timed_out_health_check_leaves_no_role_vacant():
     state = ClusterState("unknown", "", 1, voters=dict.fromkeys("abcde", Voter("alive")), sides=(tuple("abcde"),))
     elected = {"event": "role_changed", "name": "e", "state": "coordinator", "epoch": 1}
     cast = after(elected, log("e", 4, 4), measured=msgspec.to_builtins(measurement_of(state, 3.0)))["cast"]
     assert (cast["coordinator"], cast["followers"]) == (["e"], list("abcd"))
 
 
-def test_page_that_has_seen_no_election_takes_the_coordinator_from_a_check():
+def test_coordinator_comes_from_a_health_check_if_no_election_was_seen():
     state = ClusterState("working", "c", 7, voters=dict.fromkeys("abcde", Voter("alive")), broker="works")
     state = msgspec.structs.replace(state, has_proxy=True, has_reference=True, sides=(tuple("abcde"),), contact_count=5)
     page = after(measured=msgspec.to_builtins(measurement_of(state, 2.0)))
@@ -100,13 +100,13 @@ def test_unplugged_server_does_not_count_until_it_reports_again():
 
 
 @pytest.mark.parametrize(("host", "gone"), [("10.0.0.1", ["c"]), ("10.0.0.2", ["a", "c"])])
-def test_card_still_kills_a_silent_server_that_has_no_cable_to_pull(host, gone):
+def test_card_kills_a_silent_server_that_cannot_be_unplugged(host, gone):
     places = [{"event": "timer_set", "name": name, "host": at} for name, at in (("a", host), ("b", "10.0.0.1"))]
     lost = {"event": "server_lost", "name": "a", "reason": "silence"}
     assert after(*places, lost, {"event": "role_ended", "name": "c"})["gone"] == gone
 
 
-def test_each_kind_of_fact_holds_if_true_and_otherwise_names_what_happened():
+def test_each_kind_of_fact_holds_or_reports_what_happened_instead():
     seen_instead = {
         "stored": "",
         "refused": "stored",
@@ -143,13 +143,13 @@ def test_clocks_count_as_apart_only_after_a_round_could_have_corrected_them():
     assert after(*seconds, ago=4, **asked)["seen"] == ["together", "together"]
 
 
-def test_last_report_of_an_unplugged_server_proves_no_fact():
+def test_unplugged_servers_last_report_proves_no_fact():
     lost = {"event": "server_lost", "name": "e", "reason": "silence"}
     found = after(log("e", 5, 5), lost, facts=["coordinator e", "coordinator none", "believers 1", "has e"])
     assert found["seen"] == ["coordinator", "", "believers", "lacks e"]
 
 
-def test_server_on_another_machine_that_falls_silent_is_unknown_although_no_broker_says_so():
+def test_silent_remote_server_is_unknown_even_without_a_broker_report():
     timers = [{"event": "timer_set", "name": name, "host": f"10.0.0.{ord(name)}"} for name in "abc"]
     beats = [log(name, 4, 4) for _round in range(8) for name in "bc"]
     three = {"voters": "abc", "learners": "", "ways": [[name, "c", "beat", 1, 0, [], 0] for name in "ab"]}
@@ -188,7 +188,7 @@ def test_challenge_is_judged_by_what_the_journal_says(facts, events, objections)
     assert after(*events, facts=facts.split(";"))["objections"] == objections
 
 
-def test_restoring_brings_back_the_faults_of_the_card_and_ends_those_of_others():
+def test_restoring_reapplies_the_cards_faults_and_ends_the_others():
     asked = [fault("kill", "e"), fault("delay", "b", source="a", amount=0.2, spread=0.05, kind="append")]
     others = [fault("kill", "a"), fault("fill_disk", "b"), fault("pause", "c"), fault("cut", "b", source="d")]
     delay = "/delay a -> b 200ms±50ms --kind append"
@@ -198,7 +198,7 @@ def test_restoring_brings_back_the_faults_of_the_card_and_ends_those_of_others()
     }
 
 
-def test_picture_is_held_before_the_next_fault_or_an_election_that_the_card_does_not_await():
+def test_picture_pauses_before_the_next_fault_or_an_unexpected_election():
     elected = {"event": "role_changed", "name": "d", "state": "coordinator", "epoch": 2}
     assert after(*CAUGHT_UP)["held"] == 0
     assert after(*CAUGHT_UP, *KILLED)["held"] == after(*CAUGHT_UP, elected)["held"] == 3.5

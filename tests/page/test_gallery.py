@@ -42,7 +42,7 @@ CHECK_WITH_A_BLANK_DISK = """() => {
         for recording in recordings_for(screen)
     ],
 )
-def test_every_lens_of_every_situation_fits_the_screen(browser, screen, recording):
+def test_every_tab_fits_the_screen_in_every_situation(browser, screen, recording):
     with replaying_tab(browser, screen, device_scale_factor=0.25) as page:  # the same layout, with less to paint
         found = {picture: problems(page) for picture in pictures(page, recording)}
     assert found
@@ -70,7 +70,7 @@ def test_overview_draws_one_majority_in_a_partition_and_shows_a_refusal_without_
         expect(page.locator(".outcome")).to_contain_text("of 5 disks")
 
 
-def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(browser):
+def test_clicking_opens_verdict_details_further_faults_and_tabs(browser):
     with replaying_tab(browser, CLASSROOM._replace(width=1024, language="en")) as page:
         go_to(situations(page, "five"), "five-partition")
         expect(page.locator(".health .line")).to_have_text("The chat works: 3 of 5 servers are a majority")
@@ -88,7 +88,7 @@ def test_details_of_the_verdict_further_faults_and_the_tabs_open_on_a_click(brow
         expect(page.locator(".unfolded:visible")).to_have_count(0)
 
 
-def test_keys_work_on_the_menu_of_speeds_and_escape_closes_an_invitation_without_protection(browser):
+def test_speed_menu_works_by_keyboard_and_escape_closes_an_unprotected_invitation(browser):
     with replaying_tab(browser, CLASSROOM) as page:
         next(situations(page, "three"))
         page.click(".timeline .mode")

@@ -93,7 +93,7 @@ def check_shading(events):
         assert place == chosen or relation in event["looks"]
 
 
-def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_path):
+def test_lamport_calculations_and_shading_match_the_lanes(browser, tmp_path):
     more = "publish ana geral a", "publish caio geral b", "run 0.2"
     with tab(browser, exported(scripted(3, CHAT_SCRIPT, *more)[0], tmp_path)) as page:
         press(page, "t")
@@ -157,7 +157,7 @@ def round_on_screen(page):
     ],
     ids=["follower", "coordinator", "wide"],
 )
-def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, tmp_path, jumps, liar, third_step):
+def test_berkeley_round_is_consistent_with_the_corrections_sent(browser, tmp_path, jumps, liar, third_step):
     events, _ = scripted(3, *(f"clock {name} {seconds}" for name, seconds in jumps.items()), "run 11")
     real = next(e for e in events if isinstance(e, ClockRound) and any(abs(c.adjustment) > 1 for c in e.clocks))
     with tab(browser, exported(events, tmp_path)) as page:
@@ -181,7 +181,7 @@ def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, 
             assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
 
 
-def test_recording_that_opens_at_a_turned_clock_shows_it_turned(browser, tmp_path):
+def test_recording_that_opens_at_a_skewed_clock_shows_the_skew(browser, tmp_path):
     before = scripted(3)[0]
     events, _ = scripted(3, "clock s1 5", "run 6")
     turned = FaultChanged(role="cluster", fault="skew", target="s1", amount=5, time=before[-1].time)
@@ -189,7 +189,7 @@ def test_recording_that_opens_at_a_turned_clock_shows_it_turned(browser, tmp_pat
         expect(page.locator(".dial[data-server=s1] .ahead")).to_have_text("+5.00 s")
 
 
-def test_round_is_not_shown_beside_a_clock_that_was_turned_after_it(browser, tmp_path):
+def test_round_is_hidden_if_a_clock_was_changed_afterwards(browser, tmp_path):
     events, _ = scripted(3, "clock s1 5", "run 6")
     turned = FaultChanged(role="cluster", fault="skew", target="s2", amount=5, time=events[-1].time + 1)
     with tab(browser, exported([*events, turned], tmp_path)) as page:
@@ -242,7 +242,7 @@ def test_servers_keep_their_places_when_the_last_one_coordinates(browser, tmp_pa
         expect(page.locator(".exchange")).to_have_text(["", "s3 → s2: heartbeats", "s3 → s1: heartbeats"])
 
 
-def test_same_moves_by_hand_give_bully_two_coordinators_and_the_majority_one(browser, tmp_path):
+def test_same_manual_moves_give_two_coordinators_with_bully_and_one_with_majority(browser, tmp_path):
     with tab(browser, exported(scripted(3)[0], tmp_path)) as page:
         press(page, "e")
         for name in ("Bully", "cut off: s3"):
@@ -266,7 +266,7 @@ def test_same_moves_by_hand_give_bully_two_coordinators_and_the_majority_one(bro
         assert serious_accessibility_problems(page) == []
 
 
-def test_ring_of_a_follower_runs_out_when_it_suspects_the_coordinator(browser, tmp_path):
+def test_followers_timer_ring_runs_out_when_it_suspects_the_coordinator(browser, tmp_path):
     events, _ = scripted(3, "pause s3", "run 5")
     first = next(event for event in events if event.__struct_config__.tag == "suspected")
     with tab(browser, exported(events, tmp_path)) as page:
@@ -277,7 +277,7 @@ def test_ring_of_a_follower_runs_out_when_it_suspects_the_coordinator(browser, t
             assert numbers(wait) == pytest.approx([early], abs=0.051)
 
 
-def test_election_without_a_majority_ends_with_that_conclusion(browser, tmp_path):
+def test_election_without_a_majority_shows_that_outcome(browser, tmp_path):
     with tab(browser, exported(scripted(3, "crash s2", "crash s3", "run 90")[0], tmp_path)) as page:
         go_to_end(page)
         press(page, "e", SPACE, SPACE, SPACE)
@@ -291,7 +291,7 @@ def test_election_without_a_majority_ends_with_that_conclusion(browser, tmp_path
 # Log.
 
 
-def test_large_letters_enlarge_the_lanes(browser, tmp_path):
+def test_projector_mode_enlarges_the_lanes(browser, tmp_path):
     events, _ = scripted(5, "crash s5", "run 3")
     with tab(browser, exported(events, tmp_path)) as page:
         go_to_end(page)
@@ -334,7 +334,7 @@ def test_overview_describes_a_message_whose_text_it_may_not_show(browser, tmp_pa
         expect(page.locator(".disk.has")).to_have_text(["a copy"] * 3)
 
 
-def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(browser, tmp_path):
+def test_read_receipts_do_not_push_messages_out_of_the_log(browser, tmp_path):
     def as_read(entry):
         return replace(entry, kind="place") if entry.kind == "message" else entry
 
@@ -358,7 +358,7 @@ def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(
 # A tapped system.
 
 
-def test_tapped_system_of_25_containers_has_a_stage_an_election_and_its_own_lamport_values(browser, tmp_path):
+def test_tapped_system_of_25_containers_shows_its_stage_election_and_lamport_timestamps(browser, tmp_path):
     with tab(browser, exported(tapped(clients=14, servers=9, has_reference=False), tmp_path)) as page:
         assert page.locator("[data-tab]").all_inner_texts() == ["Overview", "Logs", "Election", "Lamport", "Network"]
         press(page, "o")

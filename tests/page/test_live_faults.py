@@ -48,7 +48,7 @@ def test_fault_of_a_link_is_shown_with_its_directions(page, cluster):
     assert sorted(page.locator(".fault").all_inner_texts()) == ["losses: s1 → s2 ✕", "losses: s2 → s1 ✕"]
 
 
-def test_role_that_is_cut_off_is_not_said_to_do_its_job(page, cluster):
+def test_cut_off_role_is_not_shown_as_working(page, cluster):
     cluster.run("/partition broker,proxy | s1,s2,s3")
     captions = ["broker ✂ requests can't get through", "proxy ✂ cut off from s1, s2 and s3", "reference assigns ranks"]
     expect(page.locator(".services > span")).to_have_text(captions)
@@ -62,7 +62,7 @@ def test_former_election_is_not_shown_while_no_coordinator_is_confirmed(page, cl
     expect(page.locator("h1")).not_to_contain_text(re.compile("coordinates|is (now )?the coordinator"))
 
 
-def test_single_clock_is_not_said_to_agree_with_others(page, cluster):
+def test_single_clock_is_not_shown_as_in_sync(page, cluster):
     press(page, "c")
     cluster.run("/kill s1,s2")
     cluster.run("/skew s3 +20s")

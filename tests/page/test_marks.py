@@ -81,7 +81,7 @@ def check_writes(seed):
     [range(len(CASES)), pytest.param(range(len(CASES), 100), marks=pytest.mark.nightly("further seeds"))],
     ids=["few", "many"],
 )
-def test_request_is_one_message_and_its_further_entries_are_repeats(seeds):
+def test_request_counts_as_one_message_and_its_extra_entries_as_repeats(seeds):
     repeat_counts = [check_writes(seed) for seed in seeds]
     assert min(repeat_counts) == 0 < max(repeat_counts)
 
@@ -102,14 +102,14 @@ def test_phase_is_done_only_if_it_has_happened(failure, is_repaired):
 
 
 @pytest.mark.parametrize("failure", ["pause", "partition"])
-def test_election_after_a_failure_without_an_event_begins_when_the_coordinator_falls_silent(failure):
+def test_election_after_an_unrecorded_failure_begins_when_the_coordinator_falls_silent(failure):
     failed_at = max(event.time for event in scripted(3, "run 1")[0])
     events, _stage = scripted(3, "run 1", *FAILURES[failure][0], "run 3")
     marks = drawn([event for event in events if not isinstance(event, FaultChanged)])
     assert marks["beginning"] == pytest.approx(failed_at, abs=2 * DEFAULTS.heartbeat)
 
 
-def test_election_lens_gives_the_reason_of_a_handover_until_the_cure():
+def test_election_tab_shows_the_handover_reason_until_recovery():
     events = []
     run = LastingFaults(0, 3, sink=events.append)
     run.cluster.without_proxy = {"s3"}

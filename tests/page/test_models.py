@@ -17,15 +17,15 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 
 
 @pytest.mark.parametrize("source", ["people", "programs", "sandbox"])
-def test_shown_number_stays_and_a_cause_is_smaller_and_vectors_are_concurrent_exactly_without_a_path(source):
+def test_displayed_timestamps_are_stable_and_respect_happened_before(source):
     assert model(source) == "holds"
 
 
-def test_message_of_a_card_stays_in_the_log_lens_although_no_report_lists_it():
+def test_card_message_stays_in_the_log_tab_even_if_no_report_lists_it():
     assert model("pinned") == "holds"
 
 
-def test_chat_of_a_card_keeps_the_earlier_messages_however_much_the_class_writes():
+def test_card_chat_keeps_earlier_messages_however_much_the_class_writes():
     assert model("held") == "holds"
 
 
@@ -104,7 +104,7 @@ def random_moves(seed, count=4):
     return moves, commands, set(NAMES) - down
 
 
-def test_sandbox_elects_by_majority_whom_the_real_servers_elect():
+def test_sandbox_majority_election_matches_the_real_servers():
     cases = [random_moves(seed, 1 + seed % 3) for seed in range(9)]
     real = []
     for _moves, commands, _running in cases:
@@ -114,7 +114,7 @@ def test_sandbox_elects_by_majority_whom_the_real_servers_elect():
     assert len(set(map(tuple, real))) >= 3
 
 
-def test_bully_elects_the_highest_that_runs_and_only_a_cut_gives_it_two_coordinators():
+def test_bully_elects_the_highest_running_server_and_splits_only_under_a_cut():
     cases = [random_moves(seed) for seed in range(200)]
     played = model("elections", [case[0] for case in cases])
     for (moves, _commands, running), (bully, elected) in zip(cases, played, strict=True):

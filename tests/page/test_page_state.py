@@ -134,7 +134,7 @@ def fault(code, target, time, source=""):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, headline):
+def test_headline_says_what_would_happen_to_a_new_message(events, headline):
     assert headline in folded([*reign("s3", 1, 1.0), *events])["headline"]["en"].lower()
 
 
@@ -157,7 +157,7 @@ def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, he
         ({}, {"confirmation": None}, "unknown", "Too few servers responded in time to form a majority."),
     ],
 )
-def test_headline_tells_what_a_check_has_found_without_any_event(condition, seen, health, headline):
+def test_headline_shows_a_health_check_result_without_any_event(condition, seen, health, headline):
     state = assess(msgspec.structs.replace(observed(**condition), **seen))
     shown = folded(reign("s3", 1, 1.0), measurement_of(state, time=5.0))
     assert shown["health"] == health
@@ -187,7 +187,7 @@ def test_headline_says_that_a_silent_majority_may_be_working_unless_it_was_stopp
         ([fault("cut", "s3", 2.0, "broker")], {"states": {}, "cuts": (("broker", "s3"),)}),
     ],
 )
-def test_page_has_the_line_of_status_with_and_without_a_check(faults, report):
+def test_status_line_is_shown_with_and_without_a_health_check(faults, report):
     seen = observed(reaches_proxy=("s3", "proxy") not in report.get("cuts", ()))  # a server reports this cut itself
     state = assess(seen, Processes(0.0, position=1, **({"states": {}} | report)))
     events = [*reign("s3", 1, 1.0), *faults]
@@ -201,7 +201,7 @@ def test_page_has_the_line_of_status_with_and_without_a_check(faults, report):
         assert recorded["headline"][language].startswith(verdict.line)
 
 
-def test_check_replaces_what_events_have_implied():
+def test_health_check_overrides_state_inferred_from_events():
     """The events that end these faults were missed."""
     events = [*reign("s2", 1, 1.0), fault("pause", "s2", 2.0), fault("kill", "s1", 2.0), fault("cut", "s3", 2.0, "s1")]
     shown = folded(events, measurement_of(assess(observed()), 5.0, FaultsInForce((), ())))
@@ -257,7 +257,7 @@ def test_pause_in_a_recording_ends_with_a_restart():
     assert (shown["health"], shown["faults"], shown["lasting"]) == ("healthy", [], [])
 
 
-def test_removed_server_is_no_fault_on_the_timeline():
+def test_removed_server_is_not_shown_as_a_fault_on_the_timeline():
     removed = RoleEnded(role="cluster", lane="cluster", name="s2", reason="removed", time=3.0)
     assert folded([*reign("s3", 1, 1.0), removed])["lasting"] == []
 
@@ -301,7 +301,7 @@ def test_killed_nats_server_is_not_shown_as_a_server_of_the_chat():
 
 
 @pytest.mark.parametrize(("earlier_check_time", "since"), [(None, 0), (98.0, 100.0), (5.0, 0)])
-def test_silence_has_a_beginning_only_if_a_check_has_just_reached_the_server(earlier_check_time, since):
+def test_silence_has_a_start_time_only_if_a_check_recently_reached_the_server(earlier_check_time, since):
     (frame,) = frames_of_journal(with_own_times(reign("s3", 1, 1.0)))
     earlier = earlier_check_time and measurement_of(assess(observed()), earlier_check_time)
     later = measurement_of(assess(observed(["s2", "s3"])), 100.0)

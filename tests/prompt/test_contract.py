@@ -230,7 +230,7 @@ def test_help_of_every_group_fits_one_screen_and_names_its_commands(group, sessi
 
 
 @pytest.mark.parametrize("name", ["learn", "clocks"])
-def test_short_answer_offers_the_word_that_shows_what_a_pipe_gets(name, inside, language):
+def test_short_answer_suggests_the_keyword_for_the_full_output(name, inside, language):
     whole = execute(inside, f"/{name}")
     assert fits_screen(for_person(whole))
     offered = render(for_person(whole))[-1].rpartition(": ")[2]

@@ -232,7 +232,7 @@ def test_long_text_in_the_last_column_is_wrapped_within_that_column():
     assert lines[2:] == ["  /join    enter a channel and see its", "           last messages"]
 
 
-def test_screen_reader_gets_no_heading_before_a_short_phrase_among_phrases():
+def test_screen_reader_output_omits_headings_before_short_phrases():
     columns = Column("usage", "command"), Column("help", "what it does")
     rows = ("/join", "enter a channel"), ("/delay", "delay messages"), ("/quit", "leave the chat")
     assert screen_reader_lines(Rows("All:", columns, rows))[2] == "/delay: delay messages."
@@ -329,12 +329,12 @@ def test_quoted_text_that_poses_as_a_command_cannot_forge_a_message():
         ),
     ],
 )
-def test_line_of_a_report_continues_below_its_text_and_a_pipe_gets_it_whole(line, lines):
+def test_report_line_wraps_with_an_indent_except_in_a_pipe(line, lines):
     assert fit_line(line, 40) == lines
     assert fit_line(line, 0) == [line]
 
 
 @pytest.mark.parametrize("start", ["✓ P9  ", "✓ P10 ", "  C12 "])
-def test_checker_rule_continues_below_its_title_whatever_its_number(start):
+def test_checker_rule_wraps_below_its_title_for_any_rule_number(start):
     lines = fit_line(start + "Logins and channels are stored on disk", 40)
     assert lines == [start + "Logins and channels are stored on", "      disk"]

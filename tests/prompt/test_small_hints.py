@@ -45,7 +45,7 @@ def test_why_explains_a_second_coordinator_with_the_same_number():
     assert SAME in why_coordinator(events)[0]
 
 
-def test_clear_names_the_key_and_suggests_no_election():
+def test_clear_command_suggests_ctrl_l():
     with pytest.raises(UsageError, match="Ctrl-L"):
         parse("/clear")
 
@@ -97,7 +97,7 @@ def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(s
         ("/up", "start the cluster with `coreto up`"),
     ],
 )
-def test_prompt_that_only_chats_names_the_true_reason_for_a_refusal(chat, line, cause):
+def test_chat_only_prompt_gives_the_real_reason_for_a_refusal(chat, line, cause):
     with pytest.raises(ChatError, match=cause):
         execute(ChatSession(chat), line)
 

@@ -69,7 +69,7 @@ def follower(context, broker, addresses):
 @pytest.mark.parametrize(
     ("machine", "source"), [pytest.param("127.0.0.7", "127.0.0.7", marks=needs_loopback_addresses), ("127.0.0.1", "")]
 )
-def test_broker_without_a_rate_limit_knows_every_machine_but_its_own(context, addresses, server, machine, source):
+def test_broker_without_a_rate_limit_identifies_every_remote_machine(context, addresses, server, machine, source):
     with RawClient(context, addresses[0].replace("//", f"//{machine}:0;")) as student:
         student.send(b"", msgpack.packb({"service": "login", "data": {"user": "bia"}}))
         assert [item.incoming.source for item in server.work()] == [source]

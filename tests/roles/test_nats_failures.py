@@ -71,18 +71,18 @@ def test_different_logins_stay_with_their_servers(nats):
     assert (connection.urls, connection.options) == (urls, {})
 
 
-def test_connection_with_an_encoded_password_reconnects_as_its_caller_wants(nats):
+def test_connection_with_an_encoded_password_honours_the_reconnect_setting(nats):
     connection = asyncio.run(nats_api.connect(["nats://ana:p%40ss@127.0.0.1:1"], max_reconnect_attempts=-1))
     assert connection.options == {"user": "ana", "password": "p@ss", "max_reconnect_attempts": -1}
     assert [each.is_closed for each in nats.connections] == [True, False]
 
 
-def test_any_error_of_the_library_at_a_login_is_explained(nats):
+def test_any_nats_login_error_is_explained(nats):
     nats.failures["connect"] = [ValueError("no seed in the file")]
     assert "no seed in the file" in problem_of(offline().describe, [])[1]["reason"]
 
 
-def test_certificate_and_key_of_the_environment_are_presented(nats, monkeypatch):
+def test_client_certificate_and_key_from_the_environment_are_used(nats, monkeypatch):
     loaded = []
     tls = SimpleNamespace(load_cert_chain=lambda *files: loaded.append(files))
     monkeypatch.setattr(ssl, "create_default_context", lambda cafile: tls)
@@ -124,7 +124,7 @@ def test_stream_must_fit_at_least_one_server(nats):
     assert offline().describe([bookmark_at(3), bookmark_at(2)]).state.last_seq == 3
 
 
-def test_server_goes_on_after_a_deleted_message_that_it_has_read(nats):
+def test_server_continues_if_an_already_read_message_is_deleted(nats):
     nats.bodies = [None, bodies(2)[1]]
     assert offline().describe([bookmark_at(1)]).state.last_seq == 2
 
@@ -134,13 +134,13 @@ def test_log_is_not_moved_into_a_stream_with_other_messages(nats):
     assert problem_of(offline().write, [(batch,) for batch in LOG[:2]]) == ("stream_altered", {"place": 1})
 
 
-def test_reading_stops_at_a_deleted_message_and_names_it(nats):
+def test_reading_stops_at_a_deleted_message_and_reports_it(nats):
     nats.bodies = bodies(3)
     nats.bodies[1] = None
     assert problem_of(read, offline()) == ("stream_gap", {"stream": "coreto-c1", "place": 2})
 
 
-def test_reading_goes_on_with_a_new_connection_after_a_lost_one(nats):
+def test_reading_resumes_after_a_reconnect(nats):
     def lose_connection():
         nats.connections[-1].is_connected = False
 
@@ -174,7 +174,7 @@ def test_only_a_leader_with_a_quorum_can_show_that_messages_are_lost(nats, clust
     assert problem_of(stream.describe, [bookmark_at(3)])[0] == code
 
 
-def test_nats_server_that_has_lost_its_own_copy_does_not_show_that_the_stream_is_lost(nats):
+def test_one_nats_server_losing_its_copy_does_not_mean_the_stream_is_lost(nats):
     nats.has_stream = False
     nats.failures["get_msg"] = [APIError(err_code=10008, description="JetStream system temporarily unavailable")]
     stream = Stream(URLS, "c1", RetryLimits({}, otherwise=0.0), lambda: None)
@@ -188,7 +188,7 @@ def test_start_tries_the_next_nats_server_if_one_does_not_answer(nats):
     assert sorted(each.urls[0] for each in nats.connections) == urls
 
 
-def test_announced_server_gets_its_turn_with_the_login_and_certificate_name_of_the_known_one(nats):
+def test_discovered_server_is_tried_with_the_known_login_and_certificate_name(nats):
     nats.announced_urls = ["tls://127.0.0.1:2"]
     servers = ServerRotation(["tls://ana:one@localhost:1"], nats_api.LatestError())
     connections = [asyncio.run(servers.connect_to_next()) for _turn in range(3)]
@@ -315,7 +315,7 @@ def test_slow_server_gets_every_message(nats, context):
         assert received(link, StreamMessage, len(LOG)) == messages(len(LOG))
 
 
-def test_waiting_link_does_not_keep_the_process_from_ending(nats):
+def test_waiting_link_does_not_block_process_exit(nats):
     nats.bodies = bodies(len(LOG))
     context = make_context()
     with linked(context) as (_link, socket):

@@ -52,7 +52,7 @@ def test_unexpected_error_in_a_task_ends_the_server(context, monkeypatch, task):
         (MaxPayloadError(), None, "maximum payload exceeded"),
     ],
 )
-def test_request_that_nats_refuses_is_explained_in_its_own_words(error, said_separately, reason):
+def test_nats_refusal_is_reported_with_the_original_error(error, said_separately, reason):
     errors = nats_api.LatestError()
     errors.latest = said_separately
     sentence = nats_api.explain_failed_request("coreto-c1", error, errors)

@@ -165,7 +165,7 @@ def test_publications_around_a_pause_are_each_reported_once(context, launch, mon
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no limit on open files")
-def test_subscriber_that_takes_one_of_the_last_files_is_reported(context, launch, monkeypatch):
+def test_subscriber_that_takes_one_of_the_last_file_descriptors_is_reported(context, launch, monkeypatch):
     monkeypatch.setattr("coreto.net.connection_limiter.is_reserved", lambda _descriptor, share: True)
     address, reports = free_address(), []
     role = make_proxy(context, ["inproc://xsub"], [address], None)

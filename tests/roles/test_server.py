@@ -275,7 +275,7 @@ def test_server_that_repairs_its_log_asks_for_copies_from_its_new_address(contex
         wait_until(lambda: hears_of(b"127.0.0.9"), "it asks from its new address")
 
 
-def test_only_server_with_a_damaged_log_halts(launch, make, tmp_path):
+def test_single_server_with_a_damaged_log_halts(launch, make, tmp_path):
     damage_log(tmp_path / "s1", "s1")
     with pytest.raises(HaltError, match="damaged"):
         launch(make(born=False))
@@ -292,7 +292,7 @@ def test_damage_that_is_found_while_serving_begins_a_repair(launch, make, tmp_pa
     assert role.failure is None
 
 
-def test_tables_that_turn_out_wrong_while_serving_are_built_again(peer, events, monkeypatch):
+def test_tables_found_corrupt_while_serving_are_rebuilt(peer, events, monkeypatch):
     def fail_once(*_arguments):
         monkeypatch.undo()
         raise WrongTablesError("damaged", "messages")
@@ -339,13 +339,13 @@ def raise_in_next_turn(monkeypatch, error):
     monkeypatch.setattr(Serving, "turn", fail_once)
 
 
-def test_damage_that_no_repair_of_the_log_can_mend_halts_the_server(server, monkeypatch):
+def test_unrepairable_damage_halts_the_server(server, monkeypatch):
     raise_in_next_turn(monkeypatch, DamageError(1, 1))
     wait_until(lambda: server.failure, "it halts")
     assert server.failure.reason.code == "file_damaged"
 
 
-def test_addresses_of_the_first_machine_outlast_a_rebuild_of_the_tables(peer, server, events, monkeypatch):
+def test_first_machine_addresses_survive_a_table_rebuild(peer, server, events, monkeypatch):
     def roles():
         return peer.ask("status", entrances=True).get("entrances", {}).get("roles")
 

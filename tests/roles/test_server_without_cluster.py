@@ -66,7 +66,7 @@ def failure_of(server):
     return str(server.failure)
 
 
-def test_port_for_clients_says_that_there_is_no_coordinator(guarded, key, start):
+def test_client_port_reports_that_there_is_no_coordinator(guarded, key, start):
     with RawClient(guarded, start(cluster_size=2, key=key).address) as client:
         assert read_reply(client.exchange(b"", packed("users"))[-1])[1]["code"] == "no_coordinator"
 

@@ -50,14 +50,14 @@ ENDED = Truth(is_running=False)
         ("status line", "", "geral · coordinator s3 · 2/3 alive (s1 down) · epoch 2.s3", DEGRADED, WHOLE),
     ],
 )
-def test_statement_passes_only_where_it_is_true(view, subject, text, true_of, false_of):
+def test_statement_passes_only_if_it_is_true(view, subject, text, true_of, false_of):
     said = [statement(view, subject, text)]
     assert judge(said, [true_of]) == []
     assert "is false" in judge(said, [false_of])[0]
     assert judge(said, [false_of, true_of]) == []
 
 
-def test_sentence_without_a_predicate_is_not_judged_and_hides_no_later_one():
+def test_sentence_without_a_predicate_is_skipped_without_hiding_later_ones():
     (finding,) = judge([statement("overview", "", "All is well. s1 is the coordinator.")], [WHOLE])
     assert finding.startswith("'s1 is the coordinator.' is false")
 
@@ -77,6 +77,6 @@ def test_two_coordinators_of_one_epoch_fail():
     assert not shared_epochs(said("2.s0", "2.s1"))
 
 
-def test_advice_is_read_as_printed_and_must_have_its_effect():
+def test_printed_advice_is_followed_and_must_work():
     (line,) = advised_commands("s1 was killed: type /restart s1 to start it again.")
     assert [promised_effect(line, DEGRADED)(truth) for truth in (WHOLE, DEGRADED)] == [True, False]

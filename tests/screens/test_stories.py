@@ -25,7 +25,7 @@ def check_stories(*arguments):
 
 @pytest.mark.nightly("takes a minute alone; CI judges simulated and recorded screens")
 @pytest.mark.timing
-def test_every_screen_is_true_through_pauses_kills_and_a_restart_with_more_servers():
+def test_every_screen_is_accurate_through_pauses_kills_and_a_restart_with_more_servers():
     steps = "up; /pause s2; /restart s2; /kill s3; /partition s1 | s2; up --servers 4"
     check_stories("0", "0", "--at-rest", "--replay", steps)
 
@@ -34,5 +34,5 @@ def test_every_screen_is_true_through_pauses_kills_and_a_restart_with_more_serve
 @pytest.mark.parametrize(
     "viewer", [(), pytest.param(("--chromium",), marks=needs("chromium"))], ids=["node", "chromium"]
 )
-def test_every_screen_is_true_in_drawn_stories(viewer):
+def test_every_screen_is_accurate_in_random_scenarios(viewer):
     check_stories("1", "4", "--at-rest", "--jobs", "2", *viewer)

@@ -20,7 +20,7 @@ from coreto.wire.services import TEACHER
         ("disk s3, kill s1, proxy s2", "s3"),
     ],
 )
-def test_role_ends_at_the_best_server(faults, coordinator):
+def test_best_server_ends_up_as_coordinator(faults, coordinator):
     assert check_choice(0, 3, [Fault(*words.split()) for words in faults.split(",")]) == coordinator
 
 
@@ -66,7 +66,7 @@ def test_messages_written_without_the_proxy_arrive_once_and_in_order(ending, coo
     assert run.publications == sorted(set(run.publications), key=int)
 
 
-def test_messages_that_a_dead_connection_swallowed_unnoticed_are_published():
+def test_messages_lost_on_a_dead_connection_are_republished():
     run = ObservedRun(0, 3)
     run.write(2)
     taps, run.cluster.proxy_taps = run.cluster.proxy_taps, []

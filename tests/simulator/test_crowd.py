@@ -45,7 +45,7 @@ def test_check_fails_if_a_turn_answers_every_read(monkeypatch):
         Crowd(0, 3).check_load(waves=3, level="linear")
 
 
-def test_check_fails_if_reads_stay_queued_until_the_broker_copies_them(monkeypatch):
+def test_check_fails_if_reads_stay_queued_until_the_broker_resends_them(monkeypatch):
     monkeypatch.setattr(requests, "WAIT_SECONDS_MAX", 3.0)
     with pytest.raises(ViolationError, match="L9"):
         Crowd(0, 3).check_load(waves=3, level="linear")

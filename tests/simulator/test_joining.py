@@ -89,7 +89,7 @@ def test_link_that_becomes_slow_carries_each_part_once():
     assert (lab.steps, set(lab.parts.values())) == ([("begun", "s3"), ("installed", "s3")], {1})
 
 
-def test_simulator_notices_a_sender_that_answers_every_request_with_the_part(monkeypatch):
+def test_simulator_detects_a_sender_that_resends_a_part_for_every_request(monkeypatch):
     monkeypatch.setattr(Transfer, "losses", property(lambda self: -1, lambda self, value: None), raising=False)
     with pytest.raises(ViolationError, match="I21"):
         Lab().slow_down_in_a_snapshot()
@@ -137,7 +137,7 @@ def started_without_comparing(checkers, node, started=Checkers.started):
     checkers.garbled(node.identity.name)
 
 
-def test_copy_counts_again_once_the_others_have_confirmed_its_state(monkeypatch):
+def test_snapshot_copy_counts_again_once_peers_confirm_its_state(monkeypatch):
     monkeypatch.setattr(state_hashes, "HASH_INTERVAL", 50)
     lab = Lab()
     lab.s1.start()
@@ -147,7 +147,7 @@ def test_copy_counts_again_once_the_others_have_confirmed_its_state(monkeypatch)
     assert not lab.s1.disk.start().is_unverified
 
 
-def test_server_leaves_the_election_to_the_others_while_it_rebuilds_its_tables(monkeypatch):
+def test_server_does_not_run_for_election_while_rebuilding_its_tables(monkeypatch):
     lab = Lab()
     lab.s1.start()
     lab.wait(2)

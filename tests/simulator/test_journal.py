@@ -112,13 +112,13 @@ def test_steps_that_were_undone_are_not_in_the_journal(tmp_path):
         ("stage 3\nrun 1\nexpect coordinator s1\n", 1, "Expected `coordinator s1`"),
     ],
 )
-def test_wrong_script_gets_its_line_and_the_cause(text, status, said, tmp_path):
+def test_invalid_script_reports_its_line_and_cause(text, status, said, tmp_path):
     (tmp_path / "mine.txt").write_text(text)
     finished = run("play", tmp_path / "mine.txt", "--to-the-end", "--lang", "en")
     assert finished.returncode == status
     assert said in finished.stdout + finished.stderr
 
 
-def test_missing_script_is_named(tmp_path):
+def test_missing_script_is_reported(tmp_path):
     finished = run("play", tmp_path / "none.txt", "--lang", "en")
     assert (finished.returncode, "none.txt cannot be read" in finished.stderr) == (2, True)

@@ -41,20 +41,20 @@ def watch_messages(run, change=lambda _source, _target, message: message):
 
 
 @pytest.mark.parametrize("seed", marked([2, 3, 4, 7, 8, 55, 68], FURTHER, but=["2", "8"]))
-def test_slow_server_loses_the_role_until_it_recovers(seed):
+def test_slow_server_stops_coordinating_until_it_recovers(seed):
     run = LastingFaults(seed, 5 if seed % 2 else 3, SOON)
     run.check_slow_server(lasting_seconds=35)
     assert run.changes >= 2
 
 
 @pytest.mark.parametrize("case", marked(CALM_CASES, FURTHER, but=["hiccups", "all equally slow", "full load"]))
-def test_calm_case_moves_nothing(case):
+def test_harmless_conditions_cause_no_handover(case):
     run = LastingFaults(0, 3)
     run.check_calm(case)
     assert run.coordinator == "s3"
 
 
-def test_without_handovers_the_chat_stays_slow_and_the_check_says_so():
+def test_without_handovers_the_chat_stays_slow_and_the_check_reports_it():
     run = LastingFaults(2, 3, Settings(preempt=False))
     with pytest.raises(ViolationError, match=r"L5.*a write takes"):
         run.check_slow_server()
@@ -62,7 +62,7 @@ def test_without_handovers_the_chat_stays_slow_and_the_check_says_so():
 
 
 @pytest.mark.parametrize("part", SLOW_PARTS)
-def test_one_message_is_enough_to_move_the_role_for_the_true_cause(part):
+def test_one_message_triggers_a_handover_with_the_correct_cause(part):
     run = LastingFaults(0, 3)
     run.cluster.slow_down("s3", part, 0.6)
     run.write(0.1)
@@ -71,7 +71,7 @@ def test_one_message_is_enough_to_move_the_role_for_the_true_cause(part):
 
 
 @pytest.mark.parametrize("part", ["proxy", "processor"])
-def test_no_server_names_a_cause_that_ended_three_seconds_ago(part):
+def test_no_server_reports_a_cause_that_ended_three_seconds_ago(part):
     run = LastingFaults(0, 3)
     run.cluster.without_proxy = {"s3"} if part == "proxy" else set()
     run.cluster.slow_down("s3", "processor", 0.3 if part == "processor" else 0.0)
@@ -84,7 +84,7 @@ def test_no_server_names_a_cause_that_ended_three_seconds_ago(part):
     assert run.coordinator == "s2"
 
 
-def test_one_slow_sync_before_a_silence_moves_nothing():
+def test_one_slow_sync_before_an_idle_period_causes_no_handover():
     run = LastingFaults(0, 3)
     run.cluster.slow_down("s3", "disk", 0.6)
     run.write(0.1)
@@ -94,14 +94,14 @@ def test_one_slow_sync_before_a_silence_moves_nothing():
     assert run.changes == 0
 
 
-def test_role_passes_over_every_server_without_the_proxy():
+def test_handover_skips_every_server_cut_off_from_the_proxy():
     run = LastingFaults(0, 3)
     run.cluster.without_proxy = {"s2", "s3"}
     run.wait(9)
     assert (run.coordinator, run.changes, causes(run)) == ("s1", 1, {"s2": "proxy", "s3": "proxy"})
 
 
-def test_slow_link_to_the_broker_moves_the_role():
+def test_slow_link_to_the_broker_causes_a_handover():
     run = LastingFaults(0, 3)
     send = run.cluster.send_broker
     after = run.cluster.scheduler.after
@@ -120,7 +120,7 @@ def test_unfit_server_yields_to_a_lower_rank_in_an_election():
     assert run.coordinator == "s1"
 
 
-def test_server_that_restarts_with_a_slow_disk_does_not_take_the_role_in_a_silent_chat():
+def test_server_restarted_with_a_slow_disk_does_not_take_over_an_idle_chat():
     run = LastingFaults(0, 3, SOON)
     run.cluster.servers["s3"].crash()
     run.wait(2)
@@ -181,7 +181,7 @@ def test_estimate_matches_the_measured_wait(links, disk):
     assert report["seconds"] == pytest.approx(latency, rel=0.1)
 
 
-def test_on_a_slow_network_the_time_elsewhere_is_that_of_a_real_write():
+def test_estimate_for_another_coordinator_matches_a_real_write_on_a_slow_network():
     run = LastingFaults(0, 3)
     for name in ("s2", "s3"):  # s1 shares the broker's machine
         run.cluster.slow_down(name, "links", 0.22)
@@ -193,7 +193,7 @@ def test_on_a_slow_network_the_time_elsewhere_is_that_of_a_real_write():
 
 
 @pytest.mark.parametrize("is_dead", [True, False])
-def test_bad_broker_moves_nothing_beside_a_voter_that_does_not_report_its_link(is_dead):
+def test_bad_broker_causes_no_handover_if_a_voter_does_not_report_its_link(is_dead):
     def as_release_10(source, _target, message):
         if source != "s1" or not isinstance(message, Ping):
             return message
@@ -210,7 +210,7 @@ def test_bad_broker_moves_nothing_beside_a_voter_that_does_not_report_its_link(i
     assert (run.changes, causes(run)) == (0, {})
 
 
-def test_beside_an_older_voter_rank_alone_decides_and_nobody_pings():
+def test_with_an_older_voter_only_rank_decides_and_no_pings_are_sent():
     def as_older(source, _target, message):
         is_older = source == "s1" and isinstance(message, AppendAccepted)
         return msgspec.structs.replace(message, measures=False) if is_older else message
@@ -235,7 +235,7 @@ def test_linear_reads_succeed_before_during_and_after_the_handover(part):
 
 
 @pytest.mark.parametrize(("part", "seconds"), [("links", 1.0), ("processor", 1.4)])
-def test_servers_that_all_turn_slower_than_a_timeout_keep_their_coordinator_and_answer_linear_reads(part, seconds):
+def test_uniformly_slow_servers_keep_their_coordinator_and_answer_linearizable_reads(part, seconds):
     run = LastingFaults(1, 3)
     for name in run.cluster.servers:
         run.cluster.slow_down(name, part, seconds)

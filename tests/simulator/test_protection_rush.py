@@ -140,7 +140,7 @@ def hold_every_write_on(monkeypatch, old_servers):
 
 @pytest.mark.parametrize("old_servers", [(), ("s3",), ("s1", "s2")], ids=["new", "one old", "two old"])
 @pytest.mark.parametrize("seed", range(repetitions(1)))
-def test_rivals_for_names_break_no_rule_across_elections(small_limits, monkeypatch, seed, old_servers):
+def test_competing_name_claims_break_no_rule_across_elections(small_limits, monkeypatch, seed, old_servers):
     hold_every_write_on(monkeypatch, old_servers)
     cluster, code_hashes = run_rush(seed)
     kinds = [entry.body.kind for entry in cluster.checkers.entries.values() if isinstance(entry.body, Command)]
@@ -205,7 +205,7 @@ def rules_broken_by_taking_a_name_back():
     return broken_rules(cluster.checkers.entries, {})
 
 
-def test_name_that_is_being_taken_back_counts_for_its_owners_computer(small_limits, monkeypatch):
+def test_name_being_reclaimed_counts_for_its_owners_computer(small_limits, monkeypatch):
     assert rules_broken_by_taking_a_name_back() == set()
     monkeypatch.setattr(PendingProtections, "_may_change_hands", never)
     assert rules_broken_by_taking_a_name_back() == {"computer limit"}

@@ -40,7 +40,7 @@ def deliver_in_order(game):
 
 
 @every_puzzle
-def test_solution_does_harm_and_the_rule_stops_it(puzzle):
+def test_solution_causes_a_violation_that_the_rule_prevents(puzzle):
     game = played(puzzle.name, puzzle.solution)
     *before, last = with_rule(puzzle, game)
     kinds = [message.content.kind for message in last.messages]
@@ -64,7 +64,7 @@ def test_random_games_with_the_rule_never_win(puzzle):
 
 
 @every_puzzle
-def test_page_has_words_for_everything_in_random_games_without_the_rule(puzzle):
+def test_web_interface_describes_every_event_in_random_games_without_the_rule(puzzle):
     texts = text_of("texts/board.js")
     for seed in range(repetitions(3)):
         boards = random_game(puzzle, seed, lacks_rule=True).boards
@@ -89,7 +89,7 @@ def test_page_has_words_for_everything_in_random_games_without_the_rule(puzzle):
         ),
     ],
 )
-def test_another_way_to_do_harm_wins_too(name, moves, harm):
+def test_alternative_solution_also_wins(name, moves, harm):
     assert deliver_in_order(played(name, moves.split(", "))).harm.kind == harm
 
 
@@ -103,7 +103,7 @@ def test_figure_8_begins_with_the_epochs_that_its_texts_name():
     assert [[tile.epoch for tile in server.log] for server in servers] == [[1], [1, 2], [1, 1, 3]]
 
 
-def test_games_that_take_turns_get_the_boards_that_they_get_alone():
+def test_interleaved_games_get_the_same_boards_as_separate_ones():
     alone = {name: played(name, puzzle.solution).boards for name, puzzle in puzzles().items()}
     games = PuzzleGames()
     for count in [*range(14), 2, 3]:
@@ -122,7 +122,7 @@ def test_games_that_take_turns_get_the_boards_that_they_get_alone():
         ("majority-of-one", ("cut s1 s2", "heal s1 s2") * MOVES_MAX, f"A puzzle is limited to {MOVES_MAX} moves."),
     ],
 )
-def test_impossible_move_is_answered_with_its_reason(name, moves, error):
+def test_impossible_move_is_refused_with_a_reason(name, moves, error):
     with speaking("en"):
         assert PuzzleGames().answer(name, moves, 0)["error"].startswith(error)
 
@@ -134,11 +134,11 @@ def test_puzzle_has_two_hints_and_every_text_in_both_languages(puzzle):
     assert all(words.en and words.pt for words in texts)
 
 
-def test_every_puzzle_lies_on_the_path():
+def test_every_puzzle_is_on_the_learning_path():
     assert {step.name for step in steps("pt") if step.kind == "puzzle"} == set(puzzles())
 
 
-def test_solved_puzzle_and_the_place_in_a_lesson_keep_each_other(tmp_path):
+def test_puzzle_progress_and_lesson_progress_do_not_overwrite_each_other(tmp_path):
     file = ProgressFile(tmp_path)
     file.mark_puzzle_solved("pizza-twice")
     file.note("failover", 2, is_finished=False, is_solved=False)
@@ -148,7 +148,7 @@ def test_solved_puzzle_and_the_place_in_a_lesson_keep_each_other(tmp_path):
     assert progress.solved == ("puzzle/pizza-twice", "puzzle/broken-promise")
 
 
-def test_two_winners_of_one_number_have_different_epochs():
+def test_two_winners_with_the_same_counter_have_different_epochs():
     moves = "crash s3, wait, restart s3, deliver s2 s1 prepare, deliver s3 s1 prepare, "
     moves += "deliver s1 s2 promise, deliver s1 s3 promise"
     _s1, s2, s3 = played("majority-of-one", moves.split(", ")).boards[-1].servers
@@ -158,7 +158,7 @@ def test_two_winners_of_one_number_have_different_epochs():
     ]
 
 
-def test_old_coordinator_that_lacks_a_confirmed_message_is_explained_as_no_harm():
+def test_old_coordinator_missing_a_confirmed_message_is_explained_as_harmless():
     moves = "cut s1 s3, cut s2 s3, wait, deliver s2 s1 prepare, deliver s1 s2 promise, deliver s2 s1 append, "
     moves += "deliver s1 s2 ack, write s2, deliver ana s2 request, deliver s2 s1 append, deliver s1 s2 ack, "
     moves += "deliver s2 ana confirmed"
@@ -166,7 +166,7 @@ def test_old_coordinator_that_lacks_a_confirmed_message_is_explained_as_no_harm(
     assert (board.harm, board.outlook) == (None, Note("outdated", "s3", "samba"))
 
 
-def test_figure_8_is_called_lost_once_a_majority_has_the_noop_and_never_on_the_way_to_a_win():
+def test_figure_8_is_lost_only_once_a_majority_has_the_noop():
     puzzle = puzzles()["majority-is-not-enough"]
     assert not any(board.outlook for board in played(puzzle.name, puzzle.solution).boards)
     assert played(puzzle.name, ["deliver s3 s1 append"] * 2).boards[-1].outlook == Note("safe", about="pizza")
@@ -176,7 +176,7 @@ def test_figure_8_is_called_lost_once_a_majority_has_the_noop_and_never_on_the_w
         assert boards[-1].harm is None or boards[-1].harm.text not in safe_texts, seed
 
 
-def test_sentence_about_the_difference_is_used_only_for_games_like_the_solution():
+def test_explanation_of_the_difference_appears_only_for_games_like_the_solution():
     solution = puzzles()["majority-of-one"].solution
     other_win = ("cut s1 s3", "cut s2 s3", "wait", "deliver ana s3 request", "deliver s3 ana confirmed", *solution[-4:])
     answers = [PuzzleGames().answer("majority-of-one", moves, 0) for moves in (solution, other_win)]
@@ -184,7 +184,7 @@ def test_sentence_about_the_difference_is_used_only_for_games_like_the_solution(
 
 
 @every_puzzle
-def test_rest_of_a_won_game_with_the_rule_keeps_every_confirmed_message(puzzle):
+def test_continuing_a_won_game_with_the_rule_keeps_every_confirmed_message(puzzle):
     games = PuzzleGames()
     sequel = games.answer(puzzle.name, puzzle.solution, 0)["sequel"]
     board = games.answer(puzzle.name, tuple(sequel), 0, has_rule=True)["boards"][-1]

@@ -100,7 +100,7 @@ def test_damaged_server_on_slow_links_gets_each_entry_once_from_a_peer():
 
 
 @pytest.mark.parametrize(("seconds_per_byte", "kibibytes"), [(0.0, 256), (1 / BANDWIDTH, 16)], ids=["fast", "slow"])
-def test_messages_grow_as_far_as_the_link_allows_however_distant_the_peer_is(seconds_per_byte, kibibytes):
+def test_message_size_grows_to_the_link_capacity_regardless_of_latency(seconds_per_byte, kibibytes):
     size = MessageSize(256 * 1024, is_local=False)
     now = 0.0
     for index in range(1, 10):

@@ -10,7 +10,7 @@ from tests.support.repetitions import repetitions
 SEEDS = range(repetitions(3))
 
 
-def test_each_machine_steps_at_its_own_moments_and_its_alarms_are_never_early():
+def test_each_machine_clock_ticks_independently_and_timers_never_fire_early():
     scheduler = Scheduler(1)
     first, second = (MachineClock(scheduler, 0.02, name) for name in ("s1", "s2"))
     assert first.read() != second.read()
@@ -26,12 +26,12 @@ def test_lab_with_stepped_clocks_raises_no_alarm(seed):
     assert (rounds > 20, alarms) == (True, [])
 
 
-def test_error_without_the_steps_raises_an_alarm(monkeypatch):
+def test_error_bound_that_ignores_clock_ticks_raises_an_alarm(monkeypatch):
     monkeypatch.setattr(ClockPoll, "error", property(lambda poll: poll.round_trip / 2 + 0.001))
     assert any(run_lab(seed)[1] for seed in range(10))
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_correction_that_is_wrong_by_100_ms_is_found_despite_the_steps(seed):
+def test_correction_wrong_by_100_ms_is_detected_despite_clock_ticks(seed):
     with planted_error():
         assert {alarm.rule for alarm in run_lab(seed, 30.0)[1]} == {"offset"}

@@ -100,14 +100,14 @@ def test_start_of_a_server_verifies_the_end_of_its_log(folder):
         assert [(found.first, found.last) for found in store.log.damages(tail_only=True)] == [(4, 5)]
 
 
-def test_intact_last_row_that_is_not_the_one_that_was_written_is_damage(folder):
+def test_intact_but_unexpected_last_row_counts_as_damage(folder):
     with closing(sqlite3.connect(folder / FILE_NAME)) as connection, connection:
         connection.execute("UPDATE log_end SET chain = 7, checksum = ?", (end_checksum(5, 7),))
     with closing(ServerStore(folder)) as store:
         assert [(found.first, found.last, found.chain) for found in store.log.damages()] == [(4, 5, 7)]
 
 
-def test_damaged_ranges_that_touch_are_one(tmp_path):
+def test_adjacent_damaged_ranges_are_merged(tmp_path):
     """The second row ends the damage of the first, and is then itself in doubt, because the third does not fit it."""
     one, two, _three = batches(1, 1, 1)
     stranger = make_batch(3, two.epoch, [entry("other")], two.chain ^ 1)

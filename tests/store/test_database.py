@@ -63,7 +63,7 @@ def test_commit_returns_after_the_sync(path):
         assert connection.execute("PRAGMA fullfsync").fetchone() == (1,)
 
 
-def test_opened_file_needs_no_shared_memory_which_a_full_disk_could_not_hold(path):
+def test_open_database_needs_no_shared_memory_file(path):
     open_database(path, SCHEMA).close()
     with closing(open_database(path, SCHEMA)) as connection:
         assert connection.execute("SELECT name FROM things").fetchall() == []

@@ -132,7 +132,7 @@ def test_reader_sees_the_newest_format_and_leaves_the_file_as_it_is(path):
     assert version(path) == 1
 
 
-def test_value_that_a_file_of_the_first_format_lacks_is_not_taken_for_damage(tmp_path):
+def test_value_missing_from_a_first_format_file_is_not_treated_as_damage(tmp_path):
     bootstrapped_store(tmp_path).close()
     make_old(tmp_path)
     with closing(sqlite3.connect(tmp_path / FILE_NAME)) as connection, connection:

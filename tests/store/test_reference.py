@@ -56,6 +56,6 @@ def test_file_of_another_program_is_refused(tmp_path):
         ReferenceStore(tmp_path)
 
 
-def test_error_of_the_disk_names_the_file(tmp_path):
+def test_disk_error_includes_the_file_name(tmp_path):
     with closing(ReferenceStore(tmp_path)) as store:
         assert str(tmp_path / FILE_NAME) in str(store.explain(OSError("broken")))

@@ -80,7 +80,7 @@ def test_persisted_data_survives_a_crash(store, tmp_path):
         assert_everything(copy)
 
 
-def test_disk_test_reaches_the_disk_although_it_changes_nothing(store, tmp_path):
+def test_disk_test_writes_to_disk_without_changing_data(store, tmp_path):
     before = commits(tmp_path / "s1")
     for number in (1, 2):
         store.persist(Persist(number, tests_disk=True))
@@ -183,7 +183,7 @@ def test_identity_of_a_server_can_be_read_from_its_folder(tmp_path):
         "UPDATE log SET body = x'00'",
     ],
 )
-def test_file_that_has_lost_a_part_is_called_damaged(tmp_path, loss):
+def test_file_with_a_missing_part_is_reported_as_damaged(tmp_path, loss):
     with closing(bootstrapped_store(tmp_path)) as store:
         store.persist(EVERYTHING)
     with closing(sqlite3.connect(tmp_path / FILE_NAME)) as connection, connection:
@@ -206,7 +206,7 @@ def test_log_that_is_shorter_than_what_was_committed_is_damaged(store):
     assert store.explain(caught.value).code == "file_damaged"
 
 
-def test_full_disk_is_named(store):
+def test_full_disk_is_reported(store):
     assert store.explain(OSError(errno.ENOSPC, "No space")).code == "disk_full"
 
 
@@ -217,7 +217,7 @@ def test_new_addresses_replace_those_of_the_same_peers_only(store):
     assert [(voter.name, voter.address) for voter in voters[1:]] == [("s2", "new"), ("", "kept")]
 
 
-def test_last_entry_is_that_of_the_last_batch(store):
+def test_last_entry_comes_from_the_last_batch(store):
     assert store.log.last_entry() is None
     store.persist(logged(*batches(1, 2)))
     assert store.log.last_entry() == batches(1, 2)[-1].entries()[-1]

@@ -59,7 +59,7 @@ def test_tables_of_every_format_pass_their_check_and_can_be_rebuilt(archive, tmp
         assert store.begin_incarnation().rebuilds_to == stored.checkpoint
 
 
-def test_expired_request_ids_leave_the_checksum(tmp_path, monkeypatch):
+def test_expired_request_ids_are_removed_from_the_checksum(tmp_path, monkeypatch):
     monkeypatch.setattr(deduplication, "ID_WINDOW", 3)
     monkeypatch.setattr(deduplication, "FORGET_EVERY", 3)
     monkeypatch.setattr(chat_module, "FORGET_EVERY", 3)

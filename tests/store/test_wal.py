@@ -156,6 +156,6 @@ def test_file_without_an_intact_frame_is_accepted_as_empty(tmp_path, content):
     assert find_wal_damage(tmp_path / FILE_NAME) is None
 
 
-def test_damaged_log_without_its_database_has_nothing_to_lose(tmp_path):
+def test_damaged_wal_without_a_database_is_harmless(tmp_path):
     (tmp_path / "gone.db-wal").write_bytes(bytes(range(200)))
     assert find_wal_damage(tmp_path / "gone.db") is None

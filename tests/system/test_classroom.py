@@ -182,7 +182,7 @@ def test_phone_behind_the_page_is_muted_by_its_own_address(lesson):
 
 
 @AT_THE_BROKER
-def test_student_is_not_the_teacher_at_their_own_server(lesson, tmp_path):
+def test_student_has_no_teacher_rights_on_their_own_server(lesson, tmp_path):
     """Here both have the same secret, as if the student ran the server and its client under their own account."""
     code = own_key(Path(lesson.cluster.ready["data"])).code
     address = free_address()

@@ -96,7 +96,7 @@ def press_ctrl_c(session, is_down):
         but=["no majority"],
     ),
 )
-def test_every_command_answers(state, tmp_path, monkeypatch):
+def test_every_command_responds_in_every_cluster_state(state, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     killed, verdict = STATES[state]
     is_serving = "s2" not in killed

@@ -179,7 +179,7 @@ def test_forged_peer_message_does_not_halt_any_server(victim, context):
     [(b"", "runs an older version"), (OwnerSecret(b"another user").new_peer_id(""), "another user of this")],
     ids=["older version", "another user"],
 )
-def test_window_says_why_a_server_on_loopback_was_refused(new_cluster, context, tmp_path, routing_id, sentence):
+def test_terminal_explains_why_a_loopback_server_was_refused(new_cluster, context, tmp_path, routing_id, sentence):
     """Servers of the first version did not name their connections."""
     cluster = new_cluster("--data", tmp_path / "data", "--lang", "en")
     cluster.begin()

@@ -58,7 +58,7 @@ def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports
                 reader.join()
 
 
-def test_ports_of_the_cluster_that_a_window_joins_do_not_move_the_window(tmp_path, monkeypatch):
+def test_joining_a_cluster_does_not_change_the_windows_own_ports(tmp_path, monkeypatch):
     base, folder = free_base_port(), DataFolder(tmp_path)
     monkeypatch.setattr(addresses, "BASE_PORT", base)
     options = typed_options(UpOptions, parse(["up", "--base-port", str(base), "--data", str(tmp_path)]))

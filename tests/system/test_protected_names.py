@@ -200,7 +200,7 @@ def test_private_message_arrives_without_polling_and_only_at_the_reader_with_the
     [(), pytest.param(("--log", *OWN), marks=[needs("nats-server"), pytest.mark.nightly("CI keeps the log on disk")])],
     ids=["disk", "nats"],
 )
-def test_protection_outlasts_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
+def test_protection_survives_an_election_a_restart_and_a_restore(log, new_cluster, tmp_path):
     def check(cluster):
         with Client(cluster.broker) as client:
             for attempt in (lambda: client.message("ana", "ana", "falso"), lambda: client.history(user="ana")):

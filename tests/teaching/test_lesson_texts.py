@@ -28,7 +28,7 @@ def scores(language):
 
 
 @in_both_languages
-def test_no_habit_is_right_in_more_than_45_percent_of_the_predictions(language):
+def test_no_guessing_strategy_gets_more_than_45_percent_of_predictions_right(language):
     assert {name: share for name, share in scores(language).items() if share > 0.45} == {}
 
 
@@ -38,7 +38,7 @@ def test_both_languages_have_the_same_answers():
 
 
 @in_both_languages
-def test_card_or_step_marks_at_most_two_terms_that_are_new_on_the_path(language):
+def test_card_or_step_introduces_at_most_two_new_terms(language):
     known = set()
     for card in (card for lesson in OURS[language] for card in lesson.cards):
         for text in (" ".join((card.sentence, *card.explanation, card.result, card.why, *card.reasons)), *card.steps):

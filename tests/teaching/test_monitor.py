@@ -52,7 +52,7 @@ def test_correct_cluster_violates_no_monitor_rule():
         assert cluster.violations == []
 
 
-def test_ignoring_received_lamport_values_is_reported_as_a_violation(monkeypatch):
+def test_ignoring_received_lamport_timestamps_is_reported_as_a_violation(monkeypatch):
     monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
     with watched() as cluster:
         wait_broken(cluster, "lamport")

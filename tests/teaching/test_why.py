@@ -331,7 +331,7 @@ def test_explanation_of_a_re_election_begins_when_the_coordinator_steps_down():
     assert why_coordinator([ELECTED, *election])[1] == election
 
 
-def test_cut_that_the_coordinator_has_survived_is_not_the_cause_of_its_handover():
+def test_cut_that_the_coordinator_survived_is_not_blamed_for_its_handover():
     changes = [
         FaultChanged(role="cluster", fault="cut", source="s3", target="s1"),
         Suspected(role="server", name="s1", suspect="s3", reason="silence"),

@@ -112,7 +112,7 @@ def test_number_of_reported_mistakes_is_limited():
     ],
     ids=range(10),
 )
-def test_copied_text_is_read_as_it_was_meant(text, values):
+def test_pasted_text_with_typographic_characters_is_parsed(text, values):
     assert TomlFile(text, "x").values == values
 
 
@@ -127,13 +127,13 @@ def test_valid_files_are_read_as_the_standard_library_reads_them():
 
 
 @pytest.mark.parametrize("begin", [b"{\\rtf1\\ansi", b"PK\x03\x04\xff"])
-def test_document_of_a_word_processor_is_named_as_the_cause(tmp_path, begin):
+def test_word_processor_document_gives_a_clear_error(tmp_path, begin):
     (tmp_path / "x").write_bytes(begin)
     with pytest.raises(TomlError, match="as plain text"):
         read_toml_file(tmp_path / "x")
 
 
-def test_missing_file_has_an_error_of_its_own(tmp_path):
+def test_missing_file_has_its_own_error(tmp_path):
     with pytest.raises(MissingFileError, match="there is no such file"):
         read_toml_file(tmp_path / "x")
 
@@ -142,7 +142,7 @@ PIECES = ["a", "b.c", " = ", "1.5", "1979-05-27 07:32:00", *"[]{},\n\"'“”\\#
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=12).map("".join))
-def test_any_text_is_refused_with_a_line_of_the_text(text):
+def test_error_for_arbitrary_text_points_to_a_valid_line(text):
     lines = [1]
     try:
         TomlFile(text, "x").convert(Whole)

@@ -172,6 +172,6 @@ def test_former_coordinator_may_answer_with_entries_of_later_epochs(end):
 @pytest.mark.parametrize(
     ("own_error", "offset", "is_broken"), [(1e-9, 0.03, True), (0.0, 0.03, False), (0.0, 0.07, True)]
 )
-def test_only_rounds_of_an_older_coordinator_get_room_for_the_steps_of_clocks(own_error, offset, is_broken):
+def test_only_older_coordinators_rounds_get_a_tolerance_for_clock_ticks(own_error, offset, is_broken):
     rounds = [compared(1, 0.0, time=1.0, own_error=own_error), compared(2, offset, time=6.0, own_error=own_error)]
     assert bool(broken(rounds)) == is_broken

@@ -48,7 +48,7 @@ def ranked_view(**told):
         ({"handicaps": {"s3": 7}}, "The chat works: 3 of 3", False),
     ],
 )
-def test_status_says_why_the_highest_rank_does_not_lead(told, words, is_problem):
+def test_status_explains_why_the_highest_rank_is_not_coordinator(told, words, is_problem):
     health = health_of(ranked_view(**told))
     assert words in health.verdict
     assert bool(health.problems) is is_problem
@@ -72,7 +72,7 @@ def test_coordinator_with_lossy_links_does_not_make_its_followers_look_cut_off()
     assert view.state_of("s1") == "alive"
 
 
-def test_status_of_one_server_shows_a_sentence_and_keeps_its_json():
+def test_single_server_status_shows_a_sentence_and_keeps_its_json_keys():
     (fact,) = status_facts({"handicaps": SLOW_S3, "slow_writes": None})
     assert fact.value == SLOW_S3
     assert fact_lines(Facts("", (fact,)), 0)[0].endswith(f"s3: {REASON[:-1]}")
@@ -100,7 +100,7 @@ def journal(tmp_path):
     return read_journal(path)
 
 
-def test_recovery_follows_the_handover_and_begins_the_return(journal):
+def test_recovery_follows_the_handover_and_starts_the_handback(journal):
     _header, events = journal
     recovery = [event for event in events if isinstance(event, FitnessChanged)][-1]
     sentence, chain = why_coordinator([event for event in events if event.time <= recovery.time])
@@ -122,13 +122,13 @@ def test_journal_of_version_6_explains_a_handover_by_its_measurement(journal):
     assert steps[-1] == "s2 is the coordinator in epoch 2.s2"
 
 
-def test_unfit_report_ends_with_its_server():
+def test_unfit_report_is_cleared_when_its_server_stops():
     unfit = FitnessChanged(role="server", name="s3", handicap="proxy")
     assert standing_unfit_reports([unfit]) == [unfit]
     assert standing_unfit_reports([unfit, RoleEnded(role="cluster", name="s3", reason="killed")]) == []
 
 
-def test_election_that_passes_over_a_higher_rank_does_not_deny_that_rank():
+def test_election_that_skips_a_higher_rank_still_acknowledges_that_rank():
     events = [
         PreVoteEnded(role="server", name="s2", round=1, outcome="yielded", higher=("s1",), unfit=("s2",)),
         PreVoteEnded(role="server", name="s1", round=1, outcome="runs", answered=("s2",), unfit=("s2",)),

@@ -52,7 +52,7 @@ def test_document_is_a_valid_schema():
 
 
 @pytest.mark.parametrize("exchange", VECTORS["exchanges"], ids=lambda exchange: exchange["name"])
-def test_schema_accepts_a_request_of_the_vectors_if_a_server_does_and_accepts_its_reply(exchange):
+def test_schema_agrees_with_the_server_on_every_test_vector(exchange):
     refusal = read(bytes.fromhex(exchange["request"]["hex"])).refusal
     is_well_formed = refusal is None or refusal.rule == "name_reserved"
     assert Draft202012Validator(DOCUMENT).is_valid(exchange["request"]["decoded"]) == is_well_formed

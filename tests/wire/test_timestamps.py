@@ -56,7 +56,7 @@ def test_impossible_clock_value_is_read_as_none(value, clock):
 
 
 @given(st.none() | st.booleans() | st.integers() | st.floats() | st.text() | st.binary())
-def test_arbitrary_value_is_converted_to_a_valid_lamport_value_or_none(value):
+def test_arbitrary_value_is_converted_to_a_valid_lamport_timestamp_or_none(value):
     clock = as_clock(value)
     assert clock is None or (type(clock) is int and 0 <= clock <= 2**31)
 

@@ -42,7 +42,7 @@ def test_help_with_a_command_explains_that_command():
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_path_of_learning_has_the_tour_the_lessons_the_scenarios_and_the_scripts(language):
+def test_learning_path_lists_the_tour_lessons_scenarios_and_scripts(language):
     listed = json.loads(run("learn", "--json", "--lang", language).stdout)["steps"]
     found = [step["name"] for step in listed]
     assert found[0] == "tour"

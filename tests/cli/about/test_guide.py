@@ -19,7 +19,7 @@ TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)
 
 
 @pytest.mark.parametrize(("language", "title"), [("en", "Installation and usage"), ("pt", "Dez minutos")])
-def test_guide_lists_its_chapters_in_the_language_of_the_reader(language, title):
+def test_guide_lists_its_chapters_in_the_users_language(language, title):
     finished = run("guide", "--lang", language)
     assert finished.returncode == 0
     assert title in finished.stdout

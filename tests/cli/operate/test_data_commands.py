@@ -300,7 +300,7 @@ def test_recovery_with_an_intact_majority_is_refused(data):
     assert "just start the cluster" in finished.stderr
 
 
-def test_needless_recovery_says_what_it_does_and_where_the_users_files_went(data):
+def test_unnecessary_recovery_explains_what_it_does_and_where_the_users_files_went(data):
     (data / "servers/notes.txt").write_text("mine")
     said = ok("recover", "--new-cluster", "--yes", "--data", data).stderr
     assert "a new cluster will be created anyway" in said
@@ -308,14 +308,14 @@ def test_needless_recovery_says_what_it_does_and_where_the_users_files_went(data
     assert (data / "servers.old-1/notes.txt").read_text() == "mine"
 
 
-def test_backup_inside_the_data_folder_outlasts_a_reset(data):
+def test_backup_inside_the_data_folder_survives_a_reset(data):
     ok("backup", data / "servers/mine", "--data", data)
     before = files(data / "servers/mine")
     ok("reset", "--yes", "--data", data)
     assert files(data / "servers/mine") == before
 
 
-def test_erase_lists_as_deleted_only_folders_with_files_of_coreto(data):
+def test_erase_reports_only_folders_with_coreto_files_as_deleted(data):
     for folder in ("servers", "servers.old-notes"):
         (data / folder).mkdir(exist_ok=True)
         (data / folder / "notes.txt").write_text("mine")
@@ -407,7 +407,7 @@ def test_folder_of_one_role_is_not_wiped_while_its_cluster_runs(data, role):
     assert files(data) == before
 
 
-def test_folder_of_one_server_stands_for_that_server_of_the_cluster(data):
+def test_server_folder_path_selects_that_server_in_the_cluster(data):
     ok("reset", "--yes", "--data", data / "servers" / "s1")
     assert "only 1 of 3" in refused("reset", "--yes", "--data", data / "servers" / "s2")
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data / "servers" / "s3").stdout)
@@ -428,7 +428,7 @@ def test_server_whose_folder_is_a_link_to_another_disk_is_wiped_by_the_same_rule
     up(data, goes_on)
 
 
-def test_reference_that_runs_on_its_own_forgets_its_cluster_when_it_is_reset(tmp_path):
+def test_standalone_reference_forgets_its_cluster_on_reset(tmp_path):
     (tmp_path / REFERENCE_LOCK).touch()
     with closing(ReferenceStore(tmp_path)) as store:
         store.persist(Persist(1, tables=(TableWrite("genesis", ("id-s1",), ("s1",)),)))

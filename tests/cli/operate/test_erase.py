@@ -84,7 +84,7 @@ def holding(folder, text=SECRET):
     return [path for path in files if text.lower().encode() in path.read_bytes().lower()]
 
 
-def test_texts_of_a_user_are_in_no_file_and_all_messages_keep_their_places(data, original, read_all):
+def test_erasing_a_user_removes_their_texts_from_every_file_and_keeps_message_positions(data, original, read_all):
     assert run("recover", "--new-cluster", "--yes", "--data", data).returncode == 0, "it keeps the old files"
     FileHistory(data / "history").store_string(SECRET)
     assert len(holding(data)) == 7
@@ -101,14 +101,14 @@ def test_texts_of_a_user_are_in_no_file_and_all_messages_keep_their_places(data,
     assert read_all(data, goes_on)[0] == wanted
 
 
-def test_entry_is_erased_with_its_retry_and_no_other_message(data, original, read_all):
+def test_erasing_an_entry_also_erases_its_retry_but_no_other_message(data, original, read_all):
     index = original[1][1][1]
     shown = erase(data, "--entry", str(index), commands="erase\n")
     assert shown.stderr.count(f"bia → geral: {SECRET}") == 2
     assert read_all(data)[0] == [(*row[:3], ERASED) if row[1] == index else row for row in original[1]]
 
 
-def test_server_that_was_away_does_not_bring_the_text_back(data, read_all):
+def test_offline_server_does_not_restore_erased_text(data, read_all):
     away = shutil.move(data / "servers" / "s1", data.parent / "away")
     erase(data, "cpf  123", "--yes")
     shutil.rmtree(data / "servers" / "s1")
@@ -122,13 +122,13 @@ def test_server_that_was_away_does_not_bring_the_text_back(data, read_all):
     assert holding(data.parent) == []
 
 
-def test_text_is_erased_on_another_disk_to_which_a_server_is_linked(data):
+def test_erase_follows_a_server_folder_linked_to_another_disk(data):
     (data / "servers" / "s2").symlink_to(shutil.move(data / "servers" / "s2", data.parent / "disk"))
     erase(data, SECRET, "--yes")
     assert holding(data.parent) == []
 
 
-def test_single_server_is_warned_of_what_only_the_others_have(data):
+def test_erasing_on_one_server_warns_about_copies_on_the_others(data):
     alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
     assert "LOST" in erase(alone, SECRET, commands="erase\n").stderr
     assert holding(alone) == []
@@ -153,7 +153,7 @@ def test_text_is_erased_from_the_files_of_the_first_version(tmp_path, read_all):
         ([SECRET], "Nothing was changed"),
     ],
 )
-def test_unclear_or_unconfirmed_wish_changes_nothing(data, monkeypatch, arguments, reason):
+def test_ambiguous_or_unconfirmed_erase_changes_nothing(data, monkeypatch, arguments, reason):
     monkeypatch.setenv("CORETO_USER", "ana")
     (data.parent / "coreto.toml").write_text('user = "ana"\n', "utf-8")
     monkeypatch.setenv("CORETO_CONFIG", str(data.parent / "coreto.toml"))
@@ -168,7 +168,7 @@ def test_minority_is_refused_because_it_may_lack_acknowledged_messages(data):
     assert "Only 1 of the 3" in erase(data, SECRET, "--yes", status=1).stderr
 
 
-def test_log_in_a_stream_is_refused_with_the_way_out(data):
+def test_erase_refuses_a_log_in_a_stream_and_suggests_a_workaround(data):
     alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
     with closing(ServerStore(alone)) as store:
         store.store_stream_position(3, 5)
@@ -182,7 +182,7 @@ class Killed(BaseException):
 
 
 @pytest.mark.parametrize("is_single", [False, True])
-def test_erase_that_is_killed_at_any_step_is_finished_by_the_same_command(original, tmp_path, monkeypatch, is_single):
+def test_interrupted_erase_finishes_when_run_again(original, tmp_path, monkeypatch, is_single):
     def attempt(folder, steps):
         """Return whether the command was killed before one more renaming or deletion."""
 

@@ -26,7 +26,7 @@ def port_for(*arguments):
     return options.base_port
 
 
-def test_own_cluster_comes_before_the_default_ports(neighbour, monkeypatch, tmp_path, capsys):
+def test_own_cluster_takes_precedence_over_the_default_ports(neighbour, monkeypatch, tmp_path, capsys):
     (tmp_path / "control.json").touch()
     monkeypatch.setattr(find_cluster, "find_running", lambda _file: {"broker": "tcp://127.0.0.1:5655"})
     assert (port_for("admin", "list"), port_for("chat"), port_for("chat", "--base-port", "5555")) == (5655, 5655, 5555)
@@ -45,7 +45,7 @@ def test_exec_only_reports_another_cluster(neighbour, capsys):
     assert "Another cluster is running at 127.0.0.1:5555" in capsys.readouterr().err
 
 
-def test_commands_advised_for_another_cluster_reach_it(monkeypatch, tmp_path, capsys):
+def test_commands_suggested_for_another_cluster_reach_it(monkeypatch, tmp_path, capsys):
     script = tmp_path / "script.txt"
     script.write_text("/users\n", "utf-8")
     with taught_cluster() as (cluster, _phones):

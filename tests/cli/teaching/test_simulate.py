@@ -130,7 +130,7 @@ def test_invalid_replay_file_gives_an_error_in_json(tmp_path, content):
     assert error["status"] == 2
 
 
-def test_verdict_and_story_of_a_failed_exercise_stay_on_a_small_screen(monkeypatch, tmp_path):
+def test_failed_exercise_verdict_and_explanation_fit_a_small_screen(monkeypatch, tmp_path):
     unstored = {'= message["entries"]\n            self.store(log=self.log)': '= message["entries"]'}
     (tmp_path / "chat.py").write_text(solution_text("replicated-chat", unstored), "utf-8")
     monkeypatch.setenv("COLUMNS", "80")

@@ -65,11 +65,11 @@ def test_tour_pauses_after_each_text_except_in_fast_mode(monkeypatch):
     ("offsets", "words"),
     [((0.0, 0.01), "left the wrong clock out"), ((2.5, 2.51), "on the wrong time"), ((0.0, 5.0), "not synchronized")],
 )
-def test_sentence_about_the_clocks_says_what_they_show(offsets, words):
+def test_clock_summary_matches_the_clock_readings(offsets, words):
     assert words in correction_sentence({f"s{number}": (offset, 0.001) for number, offset in enumerate(offsets)})
 
 
-def test_terminal_gets_the_passed_checks_in_one_line():
+def test_terminal_shows_passed_checks_on_one_line():
     rules = RuleResult("stored", "hold", (), 0), RuleResult("once", "break", (), 0)
     report = ScenarioReport("tour", "unknown", "valid", 1.0, rules)
     passed, *rest = verdict_lines(report, is_terminal=False)

@@ -49,7 +49,7 @@ def capture(tmp_path):
     return path
 
 
-def test_summary_says_who_is_who_and_marks_what_is_inferred(ran, capture):
+def test_summary_lists_roles_and_marks_inferred_ones(ran, capture):
     lines = [" ".join(line.split()) for line in ran("tap", capture).out.splitlines()]
     assert any(line.startswith("alfa 10.0.0.11 ≈ server PUB, REP, REQ, SUB") for line in lines)
     assert any(line.startswith("broker 10.0.0.2 ≈ broker DEALER :5556, ROUTER :5555") for line in lines)
@@ -60,7 +60,7 @@ def test_summary_says_who_is_who_and_marks_what_is_inferred(ran, capture):
     assert "alfa saiu do ar ou fechou a conexão" in ran("tap", capture, "--lang", "pt").out
 
 
-def test_json_has_the_promised_keys(ran, capture):
+def test_json_has_the_documented_keys(ran, capture):
     data = json.loads(ran("tap", capture, "--json").out)
     assert {host["address"]: host["role"] for host in data["hosts"]} == ROLES
     assert (data["formats"], data["lamport"], data["coordinator"]) == (["msgpack"], "tick", "beta")
@@ -98,7 +98,7 @@ def test_mistake_in_the_corrections_names_its_line(ran, capture, tmp_path):
     assert re.search(r"check.toml:2: .*lamport", ran("tap", capture, status=2).err)
 
 
-def test_project_that_is_no_folder_is_refused(ran, capture, tmp_path):
+def test_project_path_that_is_not_a_folder_is_refused(ran, capture, tmp_path):
     assert "nowhere" in ran("tap", capture, "--project", tmp_path / "nowhere", status=2).err
 
 
@@ -112,14 +112,14 @@ def test_project_that_is_no_folder_is_refused(ran, capture, tmp_path):
         (None, "read"),
     ],
 )
-def test_file_that_is_no_capture_gets_one_sentence(ran, tmp_path, words, content, cause):
+def test_non_capture_file_gives_a_one_sentence_error(ran, tmp_path, words, content, cause):
     if content is not None:
         (tmp_path / "x.pcap").write_bytes(content)
     said = ran(*words, tmp_path / "x.pcap", status=1)
     assert (said.out, cause in said.err, said.err.count("\n")) == ("", True, 1)
 
 
-def test_cut_off_capture_is_still_summarised_and_drawn(ran, capture):
+def test_truncated_capture_is_still_summarised_and_drawn(ran, capture):
     capture.write_bytes(capture.read_bytes()[:-30])
     assert re.search(r"≈ beta.*truncated after packet", ran("tap", capture).out, re.DOTALL)
     drawn = ran("diagram", capture)
@@ -134,7 +134,7 @@ def test_capture_without_zeromq_says_so(ran, capture):
     assert "Non-ZeroMQ connections: 1" in ran("diagram", capture, status=1).err
 
 
-def test_views_say_nothing_of_our_own_protocol_and_draw_no_broker_that_does_not_exist(ran, capture):
+def test_capture_views_omit_coreto_details_and_nonexistent_brokers(ran, capture):
     wire = Wire()
     near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     for clock, kind in enumerate(["append", "ack", "announcement", "requests", "promise"]):
@@ -150,7 +150,7 @@ def test_views_say_nothing_of_our_own_protocol_and_draw_no_broker_that_does_not_
     assert "No coordinator announcement" in ran("diagram", capture, "--around", "coordinator", status=1).err
 
 
-def test_diagram_shows_the_announcement_a_channel_or_a_kind(ran, capture):
+def test_diagram_can_be_filtered_by_announcement_channel_or_kind(ran, capture):
     def drawn(*flags):
         return json.loads(ran("diagram", capture, "--json", *flags).out)
 
@@ -160,7 +160,7 @@ def test_diagram_shows_the_announcement_a_channel_or_a_kind(ran, capture):
     assert {arrow["label"] for arrow in drawn("--kinds", "history", "--from", "+0s")["arrows"]} == {"history"}
 
 
-def test_value_that_fell_is_drawn(ran, capture):
+def test_decreasing_lamport_timestamp_is_drawn(ran, capture):
     system = System().chat()
     system.clocks["ana"] = 0
     system.request("ana", "alfa", "list")
@@ -198,7 +198,7 @@ def test_rotated_files_are_one_capture(ran, capture, tmp_path):
         assert ran(word, tmp_path / "a.pcap", tmp_path / "b.pcap") == ran(word, capture)
 
 
-def test_capture_with_more_messages_than_a_picture_gets_says_so(ran, capture, monkeypatch):
+def test_capture_too_large_for_a_picture_gives_a_notice(ran, capture, monkeypatch):
     monkeypatch.setattr(command, "EVENTS_MAX", 10)
     assert re.search(r"Only the last \d+ of the \d+ messages", ran("diagram", capture).err)
 
@@ -210,7 +210,7 @@ def test_large_capture_is_drawn_from_a_temporary_file_like_a_small_one(ran, capt
     assert [ran(word, capture) for word in ("diagram", "plot")] == small
 
 
-def test_summary_shortens_long_lists_and_gives_each_cure_once(ran, capture):
+def test_summary_shortens_long_lists_and_suggests_each_fix_once(ran, capture):
     system = System()
     for number in range(40):
         system.wire.connect(f"10.0.1.{number}", "REQ", BROKER, "ROUTER")
@@ -221,7 +221,7 @@ def test_summary_shortens_long_lists_and_gives_each_cure_once(ran, capture):
     assert ("(listed by --json): 30." in shown, "36 more of this kind" in shown) == (True, True)
 
 
-def test_text_of_strangers_stays_text(ran, capture):
+def test_untrusted_text_is_escaped(ran, capture):
     system = System()
     system.announce("alfa", HOSTILE)
     system.request("ana", "alfa", HOSTILE, HOSTILE, answered=False)

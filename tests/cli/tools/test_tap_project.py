@@ -139,7 +139,7 @@ def other_thread(pid):
 
 
 @pytest.mark.parametrize("name", ["SIGINT", pytest.param("SIGHUP", marks=pytest.mark.nightly("a second signal"))])
-def test_ctrl_c_and_a_closed_terminal_leave_nothing(engine, tmp_path, name):
+def test_ctrl_c_or_a_closed_terminal_cleans_up_everything(engine, tmp_path, name):
     with Tapping(project(tmp_path), tmp_path) as tap:
         tap.ask("/pause idle")
         (started,) = tap.runs()
@@ -150,7 +150,7 @@ def test_ctrl_c_and_a_closed_terminal_leave_nothing(engine, tmp_path, name):
 
 
 @pytest.mark.nightly("starts three taps; CI sees that a stopped one leaves nothing")
-def test_next_start_removes_what_a_killed_tap_left_but_not_a_living_one(engine, tmp_path):
+def test_next_start_cleans_up_after_a_killed_tap_but_not_a_running_one(engine, tmp_path):
     folder = project(tmp_path)
     with Tapping(folder, tmp_path, "--no-page") as living:
         living.ask("/status")
@@ -183,7 +183,7 @@ def test_refused_project_and_failed_build_say_why(engine, tmp_path):
     assert done.stderr.endswith("The image for web could not be built or downloaded.\n")
 
 
-def test_without_docker_one_sentence(tmp_path):
+def test_missing_docker_gives_a_one_sentence_error(tmp_path):
     command = [*COMMAND, "tap", project(tmp_path), "--lang", "en"]
     done = subprocess.run(command, env=environment() | {"PATH": ""}, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr.count("\n")) == (1, 1)

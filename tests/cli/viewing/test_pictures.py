@@ -157,7 +157,7 @@ def test_diagram_names_the_rule_of_its_lamport_clocks(run):
     assert "as in textbooks" in run("diagram", KILL, "--by-the-book", "--svg", "-")[1]
 
 
-def test_diagram_by_the_book_has_other_lamport_values(run):
+def test_textbook_diagram_has_different_lamport_timestamps(run):
     course, book = (json.loads(run("diagram", KILL, "--json", *flags)[1]) for flags in ((), ("--by-the-book",)))
     assert len(book["dots"]) == len(course["dots"])
     assert book["dots"] != course["dots"]

@@ -285,7 +285,7 @@ def test_retries_of_a_pending_write_are_limited(broker):
     assert broker.copies() == [("a", 1), ("a", 2)]
 
 
-def test_write_without_a_majority_is_refused_by_the_voter_and_does_not_wait_at_a_learner(broker):
+def test_write_without_a_majority_is_refused_by_a_voter_instead_of_waiting_at_a_learner(broker):
     broker.broken("a")
     broker.ready("c", is_stranded=True)
     broker.request(WRITE)
@@ -295,7 +295,7 @@ def test_write_without_a_majority_is_refused_by_the_voter_and_does_not_wait_at_a
     assert broker.told() == [("x", "no_quorum")]
 
 
-def test_no_further_copy_goes_to_a_server_that_connects_when_the_time_is_nearly_up():
+def test_request_is_not_resent_to_a_server_that_connects_just_before_the_deadline():
     broker = opened_broker("a")
     broker.request(WRITE)
     assert broker.copies() == [("a", 1)]

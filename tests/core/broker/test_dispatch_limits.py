@@ -224,7 +224,7 @@ def test_idle_broker_has_no_deadline():
 
 
 @pytest.mark.parametrize("raw", [request("login"), b"\xc1"], ids=["a field is missing", "no message"])
-def test_refusal_by_the_broker_has_the_keys_of_a_refusal_by_a_server(broker, raw):
+def test_broker_and_server_refusals_have_the_same_keys(broker, raw):
     broker.request(raw)
     ((_client, data),) = broker.replies
     assert (data["code"], data["server"]) == ("bad_request", "a")

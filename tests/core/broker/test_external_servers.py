@@ -223,7 +223,7 @@ def test_client_moves_to_our_servers_when_the_external_ones_are_gone():
     assert taken == [True, False, False]
 
 
-def test_active_client_stays_with_its_server_however_many_others_come(monkeypatch):
+def test_active_client_stays_with_its_server_when_many_others_connect(monkeypatch):
     monkeypatch.setattr(external_servers, "CLIENTS_MAX", 2)
     assert beside(b"a", b"b", b"c", b"b", b"d", b"b") == [True, False, True, False, False, False]
 

@@ -23,14 +23,14 @@ def read(broker, count, slow="", *, is_lost=False):
     return [data["from"] for _client, data in replies], slow_copies
 
 
-def test_slow_server_is_tried_again_without_a_client_waiting_for_it():
+def test_slow_server_is_retried_without_delaying_a_client():
     broker = opened_broker(*NAMES)
     assert "b" in read(broker, 6, slow="b")[0]
     answerers, trials = read(broker, 12, slow="b")
     assert (len(answerers), set(answerers), trials) == (12, {"a", "c"}, 6)
 
 
-def test_cured_server_gets_reads_again_after_several_prompt_trials_even_if_one_was_lost():
+def test_recovered_server_gets_reads_again_after_several_fast_probes():
     broker = opened_broker(*NAMES)
     read(broker, 6, slow="b")
     assert read(broker, 12, slow="b", is_lost=True)[1] == 1

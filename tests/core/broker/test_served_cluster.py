@@ -40,7 +40,7 @@ def role():
     return made
 
 
-def test_first_cluster_is_served_after_a_moment():
+def test_first_cluster_is_served_after_a_short_delay():
     role = Role()
     assert role.hear("ours") == "waits"
     assert role.wait(PATIENCE, "ours") == {"ours": "served"}
@@ -59,7 +59,7 @@ def test_restarted_role_serves_the_cluster_that_was_served_before():
     assert role.wait(PATIENCE + STEP, "other", "ours") == {"other": "stops", "ours": "served"}
 
 
-def test_cluster_that_was_replaced_on_purpose_makes_room_for_the_next_one(role):
+def test_deliberately_replaced_cluster_makes_room_for_the_next_one(role):
     assert role.wait(REPLACE_AFTER - STEP, "next") == {"next": "waits"}, "its servers must not stop"
     assert role.wait(PATIENCE, "next") == {"next": "served"}
 
@@ -83,7 +83,7 @@ def test_named_cluster_is_the_only_one_that_is_ever_served():
     assert role.hear("ours") == "served"
 
 
-def test_many_other_clusters_are_forgotten(role):
+def test_number_of_remembered_other_clusters_is_limited(role):
     for number in range(3 * WAITING_MAX):
         role.hear(f"other{number}")
     assert len(role.machine._waiting) == WAITING_MAX

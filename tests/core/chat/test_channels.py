@@ -92,7 +92,7 @@ def test_channel_that_the_teacher_renames_keeps_its_creator(town):
     assert as_student(town, user="ana", channel="prova", topic="x")["status"] == "sucesso"
 
 
-def test_channel_without_a_creator_belongs_to_everybody(town):
+def test_anyone_can_change_a_channel_without_a_creator(town):
     town.tell("channel", channel="praça")
     for user in ("bia", "ana"):
         assert as_student(town, user=user, channel="praça", topic=user)["status"] == "sucesso"
@@ -139,7 +139,7 @@ def test_channel_cannot_be_renamed_to_a_name_in_use(town):
 
 
 @pytest.mark.parametrize(("change", "after"), [({"rename": "prova"}, {"prova": 1}), ({"remove": True}, {})])
-def test_members_of_a_channel_are_not_in_the_next_channel_with_its_name(town, change, after):
+def test_members_do_not_carry_over_to_a_new_channel_with_the_same_name(town, change, after):
     town.tell("place", user="bia", place="estudo", joined=True)
     town.tell("change_channel", user="ana", channel="estudo", **change)
     town.tell("channel", channel="estudo", user="ana")
@@ -155,7 +155,7 @@ def test_member_who_reads_a_renamed_channel_stays_a_member(town):
     assert joined(town, "bia") == {"prova": 0}
 
 
-def test_history_finds_a_channel_by_its_id_whatever_became_of_its_name(town):
+def test_history_finds_a_renamed_channel_by_id(town):
     asked = {"channel": "estudo", "after": 0, "created": town.tell("history", channel="estudo")["created"]}
     town.tell("change_channel", user="ana", channel="estudo", rename="prova")
     town.tell("change_channel", user="ana", channel="prova", topic="sexta")
@@ -178,7 +178,7 @@ def change(log, user, kind, text="", **fields):
     return told(log.apply(ChannelCommand("channel", log.key(), "", user, "geral", text, change=kind, **fields)))[1]
 
 
-def test_unknown_user_changes_no_channel():
+def test_unknown_user_cannot_change_a_channel():
     assert change(log_with_a_channel(), "nobody", "topic", "oi", keeps_creator=True) == "sender_unknown"
 
 

@@ -28,7 +28,7 @@ def positions(log):
     return read_positions(log.tables, log.rows("places").items())
 
 
-def test_old_commands_give_the_state_hash_that_they_gave_before():
+def test_old_commands_produce_the_same_state_hash_as_before():
     assert old_log().chat.digest == DIGEST
 
 

@@ -161,7 +161,7 @@ def test_long_unopened_chats_are_paged(size):
 
 @around(SKIPPED_MAX + UNREAD_MAX - 1)
 @pytest.mark.parametrize(("place", "flooder"), [("geral", "u002"), ("@u001", READER)])
-def test_conversation_stays_listed_behind_a_flood_that_does_not_count(size, place, flooder):
+def test_conversation_stays_listed_after_a_flood_of_uncounted_messages(size, place, flooder):
     school = School()
     school.join_new("geral")
     school.say("u001", place)
@@ -180,7 +180,7 @@ def test_ignored_users_are_left_out_and_too_many_make_the_answer_partial(size):
 
 
 @around(PLACES_MAX)
-def test_names_in_only_that_do_not_fit_are_omitted_again(size):
+def test_requested_conversations_that_do_not_fit_are_omitted_again(size):
     school = School()
     names = [f"@{user}" for user in school.others[:size]]
     for name in names:
@@ -233,7 +233,7 @@ def test_history_is_paged(size):
 
 
 @around(100)
-def test_reply_says_that_it_lacks_a_topic(size, monkeypatch):
+def test_reply_flags_an_omitted_topic(size, monkeypatch):
     monkeypatch.setattr(reads, "LIST_BYTES_MAX", 100)
     school = School()
     school.join_new("geral")
@@ -243,7 +243,7 @@ def test_reply_says_that_it_lacks_a_topic(size, monkeypatch):
 
 
 @around(AFFECTED_MAX)
-def test_reply_to_a_mute_counts_the_users_and_channels_that_it_does_not_name(size):
+def test_mute_reply_counts_the_users_and_channels_it_omits(size):
     school = School()
     for user in (READER, *school.others[:size]):
         school.write(SourcedCommand, "login", user, machine="10.0.0.7")

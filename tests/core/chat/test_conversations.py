@@ -111,7 +111,7 @@ def test_messages_from_ignored_users_are_not_counted(town):
     assert counts(town, ignored=["bia"]) == {"geral": (0, 0)}
 
 
-def test_flood_of_an_ignored_user_hides_no_unread_message_until_the_scan_ends(town, monkeypatch):
+def test_ignored_users_flood_does_not_hide_unread_messages_within_the_scan_limit(town, monkeypatch):
     town.tell("login", user="caio")
     says(town, "ana?", user="caio")
     for number in range(UNREAD_MAX + 5):

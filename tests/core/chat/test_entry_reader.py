@@ -35,7 +35,7 @@ def lamports(log, indexes):
 
 
 @pytest.mark.parametrize("indexes", [range(1, 311), range(310, 0, -3)])
-def test_cold_entries_take_few_queries(connection, indexes):
+def test_uncached_entries_need_few_queries(connection, indexes):
     log, queries = cold_log(connection), []
     connection.set_trace_callback(queries.append)
     assert lamports(log, indexes) == list(indexes)

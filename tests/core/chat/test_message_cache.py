@@ -11,7 +11,7 @@ from tests.core.server.chatting import Town
 
 
 @pytest.mark.parametrize("bytes_max", [0, 20_000, message_cache.MESSAGE_BYTES_MAX])
-def test_random_pages_are_right_whatever_is_cached(monkeypatch, bytes_max):
+def test_random_pages_are_correct_in_any_cache_state(monkeypatch, bytes_max):
     monkeypatch.setattr(message_cache, "MESSAGE_BYTES_MAX", bytes_max)
     town, chance = Town(), random.Random(bytes_max)
     for last in range(1, 201):
@@ -25,7 +25,7 @@ def test_random_pages_are_right_whatever_is_cached(monkeypatch, bytes_max):
         assert page["more"] == (len(in_range) > limit)
 
 
-def test_repeated_reads_leave_the_log_alone_and_still_respect_hiding(monkeypatch):
+def test_repeated_reads_skip_the_log_and_still_respect_hiding(monkeypatch):
     town = Town()
     town.tell("place", user="bia", place="geral", joined=True)
     for _ in range(20):

@@ -43,7 +43,7 @@ def test_only_the_teacher_can_write_in_a_closed_class(lesson):
 
 
 @pytest.mark.parametrize("decision", [{"action": "close"}, {"action": "mute", "user": "ana"}])
-def test_retry_of_a_stored_message_succeeds_whatever_was_decided_since(lesson, decision):
+def test_retry_of_a_stored_message_succeeds_despite_later_moderation(lesson, decision):
     """The client has lost the first answer. If it were refused now, its user would send the message again later."""
     assert not lesson.write("ana", ANAS, id="mine")
     lesson.decide(**decision)
@@ -65,7 +65,7 @@ def test_forbidden_write_with_the_id_of_an_uncommitted_login_is_refused(lesson, 
 
 
 @pytest.mark.parametrize(("before", "decision", "rule"), [("open", "close", "class_closed"), ("close", "open", None)])
-def test_write_is_judged_by_a_decision_that_is_not_committed_yet(lesson, before, decision, rule):
+def test_uncommitted_moderation_applies_to_new_writes(lesson, before, decision, rule):
     lesson.decide(before)
     lesson.slow_disk = True
     lesson.decide(decision)
@@ -83,7 +83,7 @@ def test_retry_of_an_uncommitted_message_succeeds_although_the_class_was_closed_
     assert lesson.texts() == ["oi"]
 
 
-def test_mute_holds_for_the_machine_from_which_the_user_wrote_to_an_earlier_coordinator(lesson):
+def test_machine_mute_still_applies_after_a_coordinator_change(lesson):
     lesson.write("ana", ANAS)
     again = Server("a", ("a",), lesson.time, rank=1, disk=lesson.disk)
     again.wait(3.0)
@@ -91,13 +91,13 @@ def test_mute_holds_for_the_machine_from_which_the_user_wrote_to_an_earlier_coor
     assert again.ask(request("publish", user="bia", **OI), source=ANAS)["rule"] == "muted"
 
 
-def test_login_tells_the_machine_only_of_a_user_who_has_none(lesson):
+def test_login_records_the_machine_only_if_the_user_has_none(lesson):
     for machine in (ANAS, BIAS):
         lesson.ask(request("login", user="caio"), source=machine)
     assert lesson.decide("mute", user="caio")["machine"] == ANAS
 
 
-def test_hiding_a_user_hides_their_topics_and_mentions_and_names_their_channels(lesson):
+def test_hiding_a_user_hides_their_topics_and_mentions_and_lists_their_channels(lesson):
     lesson.tell("channel", channel="hers", user="bia")
     lesson.tell("place", user="ana", place="geral", joined=True)
     lesson.write("bia", message="@ana rude")
@@ -198,7 +198,7 @@ def test_decisions_of_the_teacher_survive_a_restart(lesson):
 
 
 @pytest.mark.parametrize("source", [BIAS, ANAS, ""])
-def test_nobody_but_the_teacher_learns_the_machine_of_a_muted_user(lesson, source):
+def test_only_the_teacher_sees_a_muted_users_machine(lesson, source):
     lesson.write("ana", ANAS)
     lesson.decide("mute", user="ana")
     assert lesson.ask(request("status"), source=source)["moderation"]["muted"] == {"ana": ""}
@@ -215,7 +215,7 @@ def test_number_of_remembered_writers_is_limited(lesson, monkeypatch):
     assert not lesson.write("ana")
 
 
-def test_copy_of_a_stored_message_gets_its_outcome_although_the_user_is_muted_since():
+def test_retry_of_a_stored_message_succeeds_after_the_user_is_muted():
     room = Class()
     room.from_broker(RegisterSession(nonce="x.1"))
     key = RequestKey(room.node.log.last.index, 1, 1)
@@ -226,7 +226,7 @@ def test_copy_of_a_stored_message_gets_its_outcome_although_the_user_is_muted_si
     assert ([answer.code for answer in room.answers()], room.texts()) == (["ok", "ok"], ["oi"])
 
 
-def test_new_coordinator_applies_a_log_that_is_too_long_to_inspect_before_it_admits_a_write(monkeypatch):
+def test_new_coordinator_applies_a_long_backlog_before_accepting_writes(monkeypatch):
     monkeypatch.setattr(teacher_decisions, "INSPECTED_MAX", 1)
     log, chat = SimpleNamespace(last=position(1, 9)), SimpleNamespace(applied=2)
     decisions = teacher_decisions.TeacherDecisions(SimpleNamespace(noop_position=log.last), log, chat)

@@ -39,7 +39,7 @@ def room():
     return made
 
 
-def test_request_does_not_disturb_the_owner_and_only_the_teacher_sees_its_digits(room):
+def test_name_request_does_not_affect_the_owner_and_only_the_teacher_sees_its_digits(room):
     digits = room.claim("ana", OTHER)["digits"]
     assert room.claim("ana", OTHER)["digits"] == digits
     assert room.tell("status")["requests"] == [{"user": "ana", "digits": digits, "machine": BIAS, "contested": False}]
@@ -62,7 +62,7 @@ def test_confirmed_device_gets_all_messages_and_the_only_code(room):
     assert room.warning() is None
 
 
-def test_admitted_device_reads_nothing_earlier_and_loses_the_name_to_an_earlier_code(room):
+def test_admitted_device_cannot_read_old_messages_and_yields_to_an_earlier_code(room):
     assert room.admit(OTHER) == room.tell("users")["admitted"] == ["ana"]
     assert room.admit(THIRD) == ["ana"]
     room.send_anyway()
@@ -85,7 +85,7 @@ def test_admitted_device_gets_the_earlier_messages_once_it_is_confirmed(room):
     assert room.protect("ana", MINE) == "name_protected"
 
 
-def test_first_code_outlasts_any_number_of_admissions(room, monkeypatch):
+def test_first_code_stays_valid_after_any_number_of_admissions(room, monkeypatch):
     monkeypatch.setattr(protected_names, "DISPLACED_OWNERS_MAX", 2)
     for code in (OTHER, THIRD, new_code()):
         room.admit(code)
@@ -93,7 +93,7 @@ def test_first_code_outlasts_any_number_of_admissions(room, monkeypatch):
     assert room.protect("ana", THIRD) == room.protect("ana", MINE) == ""
 
 
-def test_admitted_device_cannot_delete_the_channels_of_the_name(room):
+def test_admitted_device_cannot_delete_the_users_channels(room):
     room.tell("channel", channel="grupo", user="ana", name_code=MINE)
     room.admit(OTHER)
     removal = request("change_channel", user="ana", channel="grupo", remove=True, name_code=OTHER)
@@ -120,14 +120,14 @@ def test_request_expires(room, monkeypatch):
     assert room.admit(THIRD) == ["ana"]
 
 
-def test_requests_are_limited_for_each_machine_and_in_all(room, monkeypatch):
+def test_name_requests_are_limited_per_machine_and_in_total(room, monkeypatch):
     monkeypatch.setattr(name_requests, "REQUESTS_PER_MACHINE", 2)
     monkeypatch.setattr(name_requests, "REQUESTS_MAX", 3)
     rules = [room.claim("ana", new_code(), source).get("rule") for source in (BIAS, BIAS, BIAS, ANAS, ANAS)]
     assert rules == [None, None, "requests_many", None, "requests_many"]
 
 
-def test_open_name_and_that_of_the_teacher_cannot_be_asked_for(room):
+def test_unprotected_name_and_teachers_name_cannot_be_requested(room):
     room.protect("prof", THIRD, TEACHER)
     assert [room.claim(name, OTHER)["rule"] for name in ("bia", "prof")] == ["request_needless", "request_teacher"]
 
@@ -155,7 +155,7 @@ def test_sender_is_warned_after_a_name_was_freed_unless_its_owner_is_back(room, 
     assert room.warning() is None
 
 
-def test_topic_of_the_teacher_is_pinned_and_every_topic_has_its_author(room):
+def test_teachers_topic_is_pinned_and_every_topic_has_an_author(room):
     def set_topic(user, text, source):
         return room.ask(request("change_channel", user=user, channel="geral", topic=text), source=source).get("rule")
 
@@ -190,7 +190,7 @@ def test_sender_who_never_wrote_to_a_freed_name_is_not_warned(room):
     assert (answer.get("rule"), room.warning()) == (None, "receiver_changed")
 
 
-def test_each_owner_keeps_the_computer_from_which_the_name_was_taken(room):
+def test_each_owner_keeps_the_machine_that_claimed_the_name(room):
     room.admit(OTHER)
     assert room.node.chat.tables.get("owners", ("ana",))[2] == BIAS
     room.restart()
@@ -203,7 +203,7 @@ def test_displaced_owner_is_not_admitted_as_a_new_one(room):
     assert room.admit(MINE) == []
 
 
-def test_code_that_became_void_stays_so_after_a_restart(room):
+def test_revoked_code_stays_revoked_after_a_restart(room):
     room.admit(OTHER)
     room.admit(THIRD)
     room.protect("ana", MINE)
@@ -211,7 +211,7 @@ def test_code_that_became_void_stays_so_after_a_restart(room):
     assert room.protect("ana", OTHER) == "name_protected"
 
 
-def test_displaced_owner_who_was_dropped_for_lack_of_room_stays_so_after_a_restart(room, monkeypatch):
+def test_evicted_displaced_owner_stays_evicted_after_a_restart(room, monkeypatch):
     monkeypatch.setattr(protected_names, "DISPLACED_OWNERS_MAX", 2)
     for code in (OTHER, THIRD, new_code()):
         room.admit(code)

@@ -28,7 +28,7 @@ def test_new_codes_differ_and_are_recognised():
 @pytest.mark.parametrize(
     "text", ["msg1 msg2 msg3 msg4 msg5", "msg2-msg3-msg4-msg5", "cap2-sec3-tab4-pag5", "srv2, srv3, tcp4, udp6"]
 )
-def test_numbered_list_is_not_taken_for_a_code(text):
+def test_numbered_list_is_not_mistaken_for_a_code(text):
     assert not has_stray_code(text)
 
 
@@ -54,7 +54,7 @@ def test_wrong_code_is_refused_without_an_entry_and_the_owner_goes_on(room, code
     assert not room.write("ana", source, name_code=MINE)
 
 
-def test_chosen_password_is_no_code(room):
+def test_user_chosen_password_is_not_accepted_as_a_code(room):
     assert room.protect("bia", "senha123") == room.decide("code", user="ana")["rule"] == "name_code_form"
 
 
@@ -63,11 +63,11 @@ def test_name_of_a_channel_cannot_be_protected(room):
     assert room.tell("users")["protected"] == ["ana"]
 
 
-def test_code_does_not_disturb_requests_without_a_user(room):
+def test_code_does_not_affect_requests_without_a_user(room):
     assert room.tell("history", channel="geral", name_code=MINE)["status"] == "OK"
 
 
-def test_of_two_people_who_protect_a_name_at_once_only_the_first_gets_it(room):
+def test_first_of_two_concurrent_protection_requests_wins(room):
     room.slow_disk = True
     room.protect("bia", MINE)
     room.protect("bia", OTHER)
@@ -86,7 +86,7 @@ def test_private_message_is_read_only_with_the_code(room):
     assert "secret-id" not in str(room.tell("history", user="bia", peer="ana"))
 
 
-def test_protected_sender_reads_what_they_have_sent_since(room):
+def test_protected_sender_can_read_messages_sent_since_protection(room):
     room.message("bia", "ana", "antes")
     room.protect("bia", OTHER)
     room.tell("message", src="bia", dst="ana", message="depois", name_code=OTHER)
@@ -132,7 +132,7 @@ def test_teacher_protects_a_name_for_a_student(room):
     assert room.mail("bia", name_code=OTHER) == ["oi"]
 
 
-def test_name_of_the_teacher_is_marked_needs_no_code_there_and_is_not_freed_with_the_others(room):
+def test_teachers_name_is_marked_needs_no_code_and_is_not_freed_in_bulk(room):
     room.protect("prof", OTHER, TEACHER)
     room.write("ana", TEACHER, name_code=MINE, by_teacher=True)
     room.decide("free_all")
@@ -171,7 +171,7 @@ def test_name_in_use_is_not_locked_out_by_a_protection(room):
     assert room.tell("login", user="BIA")["rule"] == "name_similar"
 
 
-def test_different_names_are_no_lookalikes(room):
+def test_distinct_names_are_not_treated_as_lookalikes(room):
     assert not any(map(room.protect, ("ana2", "ana souza", "anna", "王小明", "李小龙", "🙂", "🙃")))
 
 
@@ -211,7 +211,7 @@ def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(room):
     assert room.found("ana", name_code=MINE) == ["nota do canal"]
 
 
-def test_hoarding_is_limited_but_owners_and_the_teacher_are_not(room, monkeypatch):
+def test_name_hoarding_limit_exempts_owners_and_the_teacher(room, monkeypatch):
     monkeypatch.setattr(protected_names, "NAMES_PER_MACHINE", 2)
     monkeypatch.setattr(protected_names, "NAMES_MAX", 6)
     assert not room.protect("caio")
@@ -225,7 +225,7 @@ def test_hoarding_is_limited_but_owners_and_the_teacher_are_not(room, monkeypatc
     assert not room.protect("prof", source=TEACHER)
 
 
-def test_muting_the_author_spares_the_person_whose_name_was_used(room):
+def test_muting_an_impersonator_does_not_mute_the_real_user(room):
     room.write("ana", ANAS, name_code=MINE)
     room.write("bia", ANAS, message="ofensa")
     abuse = room.node.log.last.index

@@ -128,7 +128,7 @@ def positions(town, *channels):
     ]
 
 
-def test_history_of_other_channels_has_a_page_only_for_those_with_news(town):
+def test_history_includes_other_channels_only_if_they_have_new_messages(town):
     others = positions(town, "quiet", "busy", "moved", "gone")
     town.publish("oi", "busy")
     town.tell("change_channel", user="ana", channel="moved", rename="new")
@@ -154,7 +154,7 @@ def test_pages_of_other_channels_share_the_limits_of_one_reply(town, text, count
     assert pages[-1]["messages"] == []
 
 
-def test_removed_channel_promises_no_more_messages_although_the_reply_is_full(town):
+def test_removed_channel_reports_no_more_messages_even_in_a_full_reply(town):
     others = positions(town, *"abcd", "gone")
     for channel in "abcd" * 5:
         town.publish("é" * 2048, channel)

@@ -47,7 +47,7 @@ def test_all_words_are_found_as_parts_of_words_or_of_the_author_without_case_and
     assert found(town, "geral") == found(town, "bia") == []
 
 
-def test_search_that_runs_out_of_work_says_where_to_go_on(town, monkeypatch):
+def test_search_that_hits_its_work_limit_returns_a_cursor(town, monkeypatch):
     monkeypatch.setattr(search, "WORK_MAX", 1)
     texts = [f"text {number}" for number in range(3 * SEGMENT)]
     for text in texts:
@@ -114,11 +114,11 @@ def test_messages_are_found_under_the_current_name_of_their_channel(town):
         ({"text": "x", "user": "nobody"}, "user_unknown"),
     ],
 )
-def test_wrong_search_is_refused_with_its_reason(query, rule):
+def test_invalid_search_is_refused_with_a_reason(query, rule):
     assert Town().tell("search", **query)["rule"] == rule
 
 
-def test_segments_are_written_only_in_a_pause_and_are_no_part_of_the_state_hash():
+def test_index_segments_are_written_when_idle_and_excluded_from_the_state_hash():
     town = indexing(SEGMENT, SEGMENT)
     for number in range(5 * SEGMENT):
         town.time.now += 2 * word_index.QUIET_SECONDS
@@ -133,7 +133,7 @@ def test_segments_are_written_only_in_a_pause_and_are_no_part_of_the_state_hash(
     assert len(again.ask(request("search", text="text"))["messages"]) == 5 * SEGMENT
 
 
-def test_index_gives_what_reading_every_text_gives(monkeypatch):
+def test_indexed_search_matches_a_full_scan(monkeypatch):
     for name, value in {"PAGE_TERMS": 3, "COMMON_FROM": 4, "MEMORY_MAX": 4000}.items():
         monkeypatch.setattr(word_index, name, value)
     chance, town = random.Random(1), indexing(40, 7)
@@ -161,7 +161,7 @@ def test_index_gives_what_reading_every_text_gives(monkeypatch):
         ("spam", {}, []),
     ],
 )
-def test_search_reads_no_entries_of_other_words_places_or_hidden_users(text, query, expected, monkeypatch):
+def test_search_reads_only_matching_entries(text, query, expected, monkeypatch):
     town = indexing(60, 1)
     town.tell("channel", channel="small")
     town.publish("rare word", "small")
@@ -190,7 +190,7 @@ def test_damaged_page_of_the_index_changes_no_result(damage):
 
 
 @pytest.mark.parametrize("table", ["search", "postings"])
-def test_no_wrong_bit_in_the_index_changes_a_result(table):
+def test_index_bit_flips_do_not_change_results(table):
     town = indexing(SEGMENT, SEGMENT)
     for number in range(3 * SEGMENT):
         town.publish(f"text {number}x")
@@ -212,7 +212,7 @@ def test_no_wrong_bit_in_the_index_changes_a_result(table):
     assert tried > 50
 
 
-def test_hiding_a_user_leaves_their_later_messages_in_the_same_segment_to_be_found(town):
+def test_hidden_users_later_messages_in_the_same_segment_are_still_found(town):
     town.tell("publish", user="bia", channel="geral", message="word before")
     town.tell("moderate", action="hide", user="bia")
     town.tell("moderate", action="unmute", user="bia")
@@ -223,7 +223,7 @@ def test_hiding_a_user_leaves_their_later_messages_in_the_same_segment_to_be_fou
 
 
 @pytest.mark.parametrize("common_from", [2, 512], ids=["bits", "lists"])
-def test_restart_goes_on_with_the_segment_that_was_not_full(monkeypatch, common_from):
+def test_restart_continues_the_partial_segment(monkeypatch, common_from):
     monkeypatch.setattr(word_index, "COMMON_FROM", common_from)
     monkeypatch.setattr(search, "FEW_MATCHES", 1)
     town = indexing(1000, 1)
@@ -259,7 +259,7 @@ def test_segment_with_a_damaged_page_is_not_continued_after_a_restart():
     assert found(town, "text") == [("geral", "text before"), ("geral", "text after")]
 
 
-def test_index_takes_long_messages_in_several_turns(monkeypatch):
+def test_long_messages_are_indexed_over_several_turns(monkeypatch):
     monkeypatch.setattr(word_index, "BYTES_AT_ONCE", 1)
     town = indexing(1000, 8)
     for number in range(8):

@@ -93,7 +93,7 @@ class Classroom(Room):
         return [key for key, value in self.seen().items() if value != before[key]]
 
 
-def test_every_service_is_tried():
+def test_every_service_has_a_test_case():
     assert READERS.keys() == {*VISIBLE, *INVISIBLE}, "say whether the class sees what the new service does"
 
 
@@ -104,7 +104,7 @@ def test_request_is_visible_in_an_open_class(service, data):
 
 @pytest.mark.parametrize("decision", DECISIONS)
 @pytest.mark.parametrize(("service", "data"), attempts(VISIBLE | INVISIBLE))
-def test_silenced_student_changes_nothing_that_the_class_sees(decision, service, data):
+def test_silenced_student_cannot_make_visible_changes(decision, service, data):
     room = Classroom()
     DECISIONS[decision](room)
     assert room.changes(service, data) == []

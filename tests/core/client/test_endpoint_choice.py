@@ -70,7 +70,7 @@ def test_client_stays_at_a_broker_that_works():
     assert (choice.current, choice.server, choice.deadline()) == ("broker", "", float("inf"))
 
 
-def test_list_is_asked_for_until_it_is_told_and_again_later():
+def test_server_list_is_requested_until_received_and_then_refreshed():
     choice = connected()
     assert choice.on_request(NOW) == choice.on_request(NOW) == {"entrances": True}
     reply = reply_with_list(seq=7)
@@ -80,7 +80,7 @@ def test_list_is_asked_for_until_it_is_told_and_again_later():
     assert choice.on_request(NOW + LIST_REFRESH_INTERVAL) == {"entrances": True}
 
 
-def test_client_that_must_use_the_broker_asks_nobody_else():
+def test_broker_only_client_contacts_no_other_endpoint():
     choice = connected("broker", reference=REFERENCE)
     assert choice.on_request(NOW) == {}
     choice.on_lost("broker", NOW)
@@ -104,7 +104,7 @@ def test_malformed_list_is_ignored(value):
     assert probed_address(choice) is None
 
 
-def test_client_of_another_system_does_not_disturb_its_reference():
+def test_client_does_not_query_another_systems_reference():
     choice = connected(reference=REFERENCE)
     choice.on_reply("broker", {"status": "sucesso"}, NOW)
     choice.on_lost("broker", NOW)
@@ -149,7 +149,7 @@ def test_silent_servers_are_tried_in_turn_with_growing_timeouts():
     ]
 
 
-def test_server_of_another_cluster_is_never_entered():
+def test_client_never_connects_to_another_clusters_server():
     """A tunnel to the broker is enough: 127.0.0.1:5601 is then the user's own cluster."""
     choice = informed()
     choice.on_lost("broker", NOW)
@@ -161,7 +161,7 @@ def test_server_of_another_cluster_is_never_entered():
         now = choice.deadline()
 
 
-def test_server_that_is_cut_off_is_passed_over():
+def test_cut_off_server_is_skipped():
     choice = informed()
     choice.on_lost("broker", NOW)
     probed_address(choice)
@@ -170,7 +170,7 @@ def test_server_that_is_cut_off_is_passed_over():
     assert choice.server == "s1"
 
 
-def test_without_any_coordinator_a_server_that_answers_is_entered():
+def test_client_uses_any_responsive_server_if_there_is_no_coordinator():
     choice = informed()
     choice.on_lost("broker", NOW)
     probed_address(choice)
@@ -187,7 +187,7 @@ def test_preferred_server_comes_before_the_coordinator():
     assert probed_address(choice) == SERVERS["s2"]
 
 
-def test_client_returns_to_the_broker_when_it_waits_for_no_reply(around):
+def test_client_returns_to_the_broker_when_no_reply_is_pending(around):
     around.on_connected()
     around.tick(NOW, is_idle=True)
     assert around.current == "server", "a port that only accepts connections is no broker"
@@ -198,13 +198,13 @@ def test_client_returns_to_the_broker_when_it_waits_for_no_reply(around):
     assert (around.current, around.address) == ("broker", "")
 
 
-def test_broker_that_is_back_already_gets_time_to_accept_us():
+def test_restarted_broker_gets_time_to_accept_the_connection():
     choice = informed()
     choice.on_lost("broker", NOW, has_reconnected=True)
     assert (probed_address(choice), choice.deadline()) == (None, NOW + CONNECT_GRACE)
 
 
-def test_silent_broker_is_left_and_probed_until_it_answers():
+def test_client_leaves_a_silent_broker_and_probes_it_until_it_answers():
     choice = informed()
     choice.on_request(NOW)
     assert probed_address(choice, NOW + SILENT - 0.01, is_idle=False) is None
@@ -233,7 +233,7 @@ def test_silent_broker_is_left_and_probed_until_it_answers():
         ({"code": "no_coordinator", "server": "s1"}, False),
     ],
 )
-def test_broker_is_left_for_its_own_failures_only(reply, leaves):
+def test_client_leaves_the_broker_only_for_broker_failures(reply, leaves):
     """A partition in a lesson must not be got round, nor a limit on the rate."""
     choice = informed()
     choice.on_request(NOW)
@@ -242,7 +242,7 @@ def test_broker_is_left_for_its_own_failures_only(reply, leaves):
 
 
 @pytest.mark.parametrize("fate", ["lost", "silent", "no_quorum", "no_coordinator", "unknown"])
-def test_server_that_fails_is_left(around, fate):
+def test_client_leaves_a_failing_server(around, fate):
     around.on_request(NOW)
     if fate == "lost":
         around.on_lost("server", NOW)
@@ -254,7 +254,7 @@ def test_server_that_fails_is_left(around, fate):
     assert around.generation > before
 
 
-def test_server_that_refuses_a_request_is_not_left(around):
+def test_client_stays_with_a_server_that_refuses_a_request(around):
     around.on_request(NOW)
     around.on_reply("server", reply_with_list(code="overloaded"), NOW)
     assert (probed_address(around, NOW + 60), around.server) == (None, "s3")
@@ -283,7 +283,7 @@ def test_broker_that_only_accepts_connections_is_probed_again_and_again(around):
         assert around.take_probes() == [Probe("broker", "status")]
 
 
-def test_lost_broker_ends_the_wait_for_its_own_reply_only(around):
+def test_lost_broker_cancels_only_the_wait_for_its_own_reply(around):
     alone = connected()
     for choice in (around, alone):
         choice.on_request(NOW)
@@ -308,7 +308,7 @@ def probed(trip):
 
 
 @pytest.mark.parametrize("trip", [0.0, 0.3, 3.0])
-def test_unplugged_broker_is_left_after_a_wait_that_follows_the_network(trip):
+def test_timeout_for_an_unplugged_broker_adapts_to_network_latency(trip):
     choice, _now = probed(trip)
     now = choice.deadline()
     assert now == pytest.approx(NOW + PROBE_AFTER + PROBE_TIMEOUT + 3 * trip)
@@ -326,7 +326,7 @@ def test_network_that_suddenly_gets_slow_keeps_the_client_at_the_broker():
     assert (choice.current, choice.address) == ("broker", "")
 
 
-def test_broker_that_answers_probes_but_not_the_request_is_left_at_the_usual_limit():
+def test_client_leaves_a_broker_that_answers_only_probes_after_the_usual_timeout():
     choice, now = probed(0.0)
     while now < NOW + SILENT:
         assert choice.has_broker
@@ -336,7 +336,7 @@ def test_broker_that_answers_probes_but_not_the_request_is_left_at_the_usual_lim
     assert (now, choice.has_broker) == (NOW + SILENT, False)
 
 
-def test_teacher_enters_only_at_own_servers_although_another_one_coordinates():
+def test_teacher_connects_only_to_own_servers_even_if_another_coordinates():
     choice = informed(allowed_servers={"s1": "tcp://old:1"})
     choice.on_lost("broker", NOW)
     assert [probed_address(choice, NOW + seconds) for seconds in (0, 10, 20)] == [SERVERS["s1"]] * 3
@@ -348,7 +348,7 @@ def test_server_of_another_cluster_does_not_replace_the_list(around):
     assert probed_address(around)
 
 
-def test_server_that_was_cut_off_is_left_although_another_request_succeeds(around):
+def test_client_leaves_a_cut_off_server_even_if_another_request_succeeds(around):
     around.on_reply("server", {"code": "no_quorum"}, NOW)
     around.on_reply("server", reply_with_list(), NOW)
     assert probed_address(around)
@@ -360,7 +360,7 @@ def test_client_stays_at_its_server_during_an_election(around):
 
 
 @pytest.mark.parametrize("reply", [{"server": "s1"}, {"code": "overloaded"}])
-def test_reply_of_ours_without_a_list_keeps_the_reference_in_use(reply):
+def test_reply_without_a_server_list_keeps_the_reference_in_use(reply):
     choice = connected(reference=REFERENCE)
     choice.on_reply("broker", reply, NOW)
     choice.on_lost("broker", NOW)
@@ -411,26 +411,26 @@ def test_client_that_learns_of_another_cluster_searches_at_once(around):
     assert probed_address(around) == SERVERS["s3"]
 
 
-def test_endpoint_that_answers_a_probe_is_probed_again_after_a_round_trip_more():
+def test_responsive_endpoint_is_probed_again_after_one_more_round_trip():
     choice, now = probed(0.3)
     choice.on_probe_reply("broker", {"server": "s1"}, now)
     assert choice.deadline() == pytest.approx(now + PROBE_AFTER + 0.3)
 
 
-def test_reply_to_a_probe_that_is_not_awaited_sets_no_timer():
+def test_unexpected_probe_reply_sets_no_timer():
     choice = informed()
     choice.on_probe_reply("broker", {"server": "s1"}, NOW)
     assert choice.deadline() == float("inf")
 
 
-def test_list_in_the_brokers_reply_to_a_probe_counts_as_that_of_the_broker():
+def test_server_list_in_a_probe_reply_counts_as_the_brokers_list():
     choice = connected()
     choice.on_probe_reply("broker", reply_with_list(), NOW)
     assert choice.on_request(NOW) == {}
 
 
 @pytest.mark.parametrize(("through", "trip"), [("either", 0.1), ("server", 2.0)])
-def test_probe_waits_for_the_usual_round_trip_at_the_broker_and_for_the_worst_at_a_server(through, trip):
+def test_probe_timeout_uses_typical_round_trip_for_the_broker_and_worst_for_a_server(through, trip):
     trips = measured(2.0)
     trips.add(0.1)
     trips.add(0.1)
@@ -451,7 +451,7 @@ def test_slow_network_prolongs_only_the_wait_for_a_server_that_has_not_answered(
     assert answer_probe(choice, quorum=False) == SERVERS["s1"]
 
 
-def test_allowed_server_that_is_on_no_list_is_tried_at_its_first_address():
+def test_unlisted_allowed_server_is_tried_at_its_original_address():
     choice = informed(allowed_servers={"s9": "tcp://old:9"})
     choice.on_lost("broker", NOW)
     assert probed_address(choice) == "tcp://old:9"

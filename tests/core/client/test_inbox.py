@@ -336,7 +336,7 @@ class Names:
         ("ba", []),
     ],
 )
-def test_subscription_follows_its_channel_whichever_names_are_passed_on(names, changes):
+def test_subscription_follows_its_channel_through_renames(names, changes):
     servers = Names()
     servers.names = dict(enumerate(names, 1))
     servers.texts[1].append("oi")
@@ -352,7 +352,7 @@ def test_new_topic_is_shown_once():
 # Without the proxy.
 
 
-def test_history_is_asked_often_until_the_servers_have_found_the_proxy_again(inbox):
+def test_history_is_polled_often_until_the_servers_reconnect_to_the_proxy(inbox):
     inbox.on_proxy(BEGAN, is_up=False)
     assert inbox.deadline() == BEGAN + POLL_INTERVAL
     inbox.tick(NOW + 0.1)
@@ -391,7 +391,7 @@ def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     ],
     ids=["same channel", "same name", "direct messages", "only the latest"],
 )
-def test_page_of_another_inbox_is_used_only_if_it_continues_our_channel(fetch, created, delivered):
+def test_another_inboxs_page_is_used_only_if_it_continues_our_channel(fetch, created, delivered):
     inbox = Inbox(DEFAULTS)
     inbox.follow("geral", direct=False, now=BEGAN, after=0, created=5)
     inbox.on_shared_history(fetch, HistoryPage(tuple(items(1, 2)), index=12, created=created), NOW)

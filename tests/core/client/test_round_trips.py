@@ -10,7 +10,7 @@ def measured(*samples):
     return trips
 
 
-def test_one_late_reply_prolongs_only_the_waits_before_giving_up():
+def test_one_late_reply_extends_only_the_give_up_timeouts():
     trips = measured(0.01, 0.01, 2.0)
     assert (trips.median, trips.worst) == (0.01, 2.0)
 
@@ -19,7 +19,7 @@ def test_waits_get_short_again_when_the_network_has_recovered():
     assert measured(3.0, *[0.01] * SAMPLES).worst == 0.01
 
 
-def test_write_that_was_held_during_an_election_prolongs_no_wait():
+def test_write_delayed_by_an_election_does_not_extend_timeouts():
     trips = measured(0.01)
     trips.add_upper_bound(4.0)
     assert trips.worst == 0.01

@@ -205,7 +205,7 @@ def test_request_gets_one_outcome_and_is_reported_as_failed_only_if_that_is_cert
     assert sorted(results) == submitted
 
 
-def test_write_that_the_teacher_forbids_after_a_lost_attempt_ends_as_unknown():
+def test_forbidden_write_after_a_lost_attempt_has_an_unknown_outcome():
     """The lost attempt may still arrive, when the class is open again."""
     forbidden = {"status": "erro", "code": "refused", "rule": "class_closed"}
     for is_lost, code in ((False, "refused"), (True, "unknown")):
@@ -235,7 +235,7 @@ def test_refusal_is_unknown_if_a_lost_attempt_may_overtake_it(session, first, se
     assert ended(session) == [(number, result)]
 
 
-def test_request_that_waited_for_an_endpoint_is_sent_once_and_is_not_in_doubt(session):
+def test_request_that_waited_for_an_endpoint_is_sent_once_with_a_definite_outcome(session):
     number = write(session)
     session.tick(NOW + DEFAULTS.client_attempt)
     session.on_disconnected(NOW + DEFAULTS.client_attempt)
@@ -252,7 +252,7 @@ def test_request_that_has_ended_is_not_sent(session):
     assert session.take() == []
 
 
-def test_reads_are_linear_until_the_broker_has_shown_as_much_as_a_server(session):
+def test_reads_are_linearizable_until_the_broker_catches_up_with_a_server(session):
     def level(index, *, is_direct=False, **asked):
         session.submit("users", asked, NOW)
         (attempt,) = session.take(is_direct=is_direct)
@@ -275,7 +275,7 @@ def test_request_carries_its_service_and_ends_with_its_reply(session):
 
 
 @pytest.mark.parametrize(("way", "level"), [({}, None), ({"is_direct": True}, "linear")])
-def test_first_entry_of_the_log_counts_as_seen_only_where_it_was_seen(session, way, level):
+def test_first_log_entry_counts_as_seen_only_at_that_endpoint(session, way, level):
     write(session)
     session.on_answer(session.take(**way)[0].token, {"index": 1}, NOW, **way)
     session.submit("users", {}, NOW)
@@ -292,7 +292,7 @@ def test_failure_without_a_code_or_marked_as_final_is_not_repeated(session, repl
 
 
 @pytest.mark.parametrize("more", [{"index": 9, "rule": "channel_unknown"}, {}])
-def test_broker_orders_a_refusal_after_a_lost_attempt(session, more):
+def test_refusal_through_the_broker_is_definite_after_a_lost_attempt(session, more):
     number = write(session)
     session.take()
     session.on_disconnected(NOW)
@@ -331,7 +331,7 @@ def test_deadline_is_that_of_the_most_urgent_request(session):
     assert session.deadline() == NOW + DEFAULTS.client_attempt
 
 
-def test_clients_that_are_refused_together_retry_apart_and_ever_later():
+def test_refused_clients_retry_with_jitter_and_backoff():
     def pauses(seed):
         session, now = Session(str, DEFAULTS, random=Random(seed)), NOW
         session.submit("users", {}, now)

@@ -79,7 +79,7 @@ def test_election_round_with_missing_answers_ends_at_its_time_limit(b):
 
 
 @pytest.mark.parametrize("from_c", [[], [{"rank": 0, "eligible": False}]], ids=["silent", "without a rank"])
-def test_server_waits_for_an_expected_higher_rank_but_not_for_ever(b, from_c):
+def test_server_waits_a_limited_time_for_an_expected_higher_rank(b, from_c):
     """E8."""
     b.node.election.readiness.expect_higher_rank(b.time.now)
     b.hear(answer("a"), *(answer("c", **fields) for fields in from_c))

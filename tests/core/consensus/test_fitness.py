@@ -54,7 +54,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(("own", "peers", "reason"), CASES.values(), ids=CASES)
-def test_round_is_bad_only_if_a_peer_does_better(own, peers, reason):
+def test_round_is_bad_only_if_a_peer_is_faster(own, peers, reason):
     assert find_unfit_reason(own, peers, TO_FALL_BEHIND) == reason
 
 
@@ -75,7 +75,7 @@ SUCCESSORS = {
 
 
 @pytest.mark.parametrize(("own", "peers", "successor"), SUCCESSORS.values(), ids=SUCCESSORS)
-def test_successor_is_clearly_better_for_clients(own, peers, successor):
+def test_successor_must_be_clearly_faster_for_clients(own, peers, successor):
     assert choose_successor(own, dict(zip("abcd", peers, strict=False))) == successor
 
 
@@ -98,7 +98,7 @@ def test_slow_voter_is_unfit_after_six_seconds():
     assert rounds.run(SLOW, 0.5).reason == UnfitReason("disk", 0.6, 0.01)
 
 
-def test_one_long_stop_makes_nobody_unfit():
+def test_single_long_stall_does_not_make_a_voter_unfit():
     assert not Rounds().run(voter(60.0), 60, step=60).is_unfit
 
 
@@ -111,7 +111,7 @@ def test_recurring_slowness_counts_only_if_it_fills_most_of_the_time(bad_seconds
     assert rounds.fitness.is_unfit is is_unfit
 
 
-def test_suspected_voter_is_ready_again_without_a_quiet_time():
+def test_suspected_voter_is_ready_again_without_a_quiet_period():
     rounds = Rounds()
     assert not rounds.run(SLOW, 0.5).is_ready(10, rounds.now)
     assert rounds.run(QUICK, 0.5).is_ready(10, rounds.now)
@@ -125,13 +125,13 @@ def test_recovered_voter_is_fit_after_six_seconds_and_ready_after_the_quiet_time
     assert [rounds.fitness.is_ready(10, now) for now in (69.5, 70)] == [False, True]
 
 
-def test_displayed_reason_outlasts_two_good_rounds_and_returns_with_a_relapse():
+def test_displayed_reason_lasts_two_good_rounds_and_returns_after_a_relapse():
     rounds, no_proxy = Rounds(), UnfitReason("proxy")
     steps = ((NO_PROXY, 5.5), (NO_PROXY, 0.5), (QUICK, 1), (QUICK, 0.5), (NO_PROXY, 0.5), (QUICK, 1.5))
     assert [rounds.run(*step).displayed_reason for step in steps] == [None, no_proxy, no_proxy, None, no_proxy, None]
 
 
-def test_intermittent_fault_is_displayed_through_its_pauses_and_a_later_steady_one_is_not():
+def test_intermittent_fault_stays_displayed_between_episodes_unlike_a_later_steady_one():
     rounds = Rounds()
     steps = ((SLOW, 2), (QUICK, 1), (SLOW, 1), (SLOW, 4), (QUICK, 5.5), (QUICK, 18.5), (SLOW, 6), (QUICK, 1.5))
     shown = [rounds.run(*step).displayed_reason is not None for step in steps]
@@ -146,7 +146,7 @@ def test_relapse_slows_the_recovery_and_restarts_the_quiet_time():
     assert [rounds.fitness.is_ready(20, now) for now in (29.5, 30)] == [False, True]
 
 
-def test_speed_between_the_margins_keeps_either_verdict():
+def test_speed_between_the_thresholds_keeps_the_current_verdict():
     rounds = Rounds()
     assert not rounds.run(voter(0.13), 20).is_unfit
     rounds.run(SLOW, 6)
@@ -162,13 +162,13 @@ def test_voter_stays_unfit_when_its_peers_get_the_same_fault(own):
     assert rounds.run(QUICK, 6, peers=[own]).is_fit
 
 
-def test_voter_among_slow_peers_recovers_at_their_speed():
+def test_voter_among_slow_peers_recovers_when_it_matches_their_speed():
     rounds = Rounds()
     assert rounds.run(voter(2.0), 6, peers=[SLOW]).is_unfit
     assert rounds.run(SLOW, 6, peers=[SLOW]).is_fit
 
 
-def test_reason_has_the_latest_figures_and_changes_with_the_fault():
+def test_reason_shows_the_latest_measurements_and_the_current_fault():
     rounds = Rounds()
     rounds.run(SLOW, 60)
     assert rounds.run(voter(0.7), 0.5, peers=[voter(0.2, own_seconds=0.02)]).reason == UnfitReason("disk", 0.7, 0.2)

@@ -27,7 +27,7 @@ def elects(group):
 
 
 @pytest.mark.parametrize("behind", "bc")
-def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(behind):
+def test_two_of_three_voters_elect_even_if_the_restarted_one_knows_only_two(behind):
     group = ServerGroup("a", greeted=False)
     group.pass_time(0.5)
     promote(group, "b")
@@ -43,7 +43,7 @@ def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(beh
     assert voters_of(group[behind]) == "abc"
 
 
-def test_three_of_five_elect_although_one_of_them_knows_neither_of_the_others():
+def test_three_of_five_voters_elect_even_if_one_does_not_know_the_other_two():
     group = ServerGroup("a", "b", "c", greeted=False)
     group.pass_time(0.5)
     group.cut = {"a"}
@@ -93,7 +93,7 @@ def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, 
     assert len(b.said(Promise)) == promises
 
 
-def test_voters_of_a_better_log_are_greeted_although_they_never_stand():
+def test_voters_from_a_better_log_get_a_hello_even_if_they_never_run_for_election():
     a = Server("a", "abc", rank=1, greeted=False)
     accepted(a, "d", last=position(1, 3), config=config_of("abcde"))
     a.wait(HELLO_RETRY_INTERVAL)

@@ -156,7 +156,7 @@ def test_new_coordinator_reports_a_voter_as_promoted_only_if_that_has_answered_i
     assert ask(server, "promote", "b").get("rule") == "learner_unknown"
 
 
-def test_coordinator_tells_how_long_each_voter_and_learner_has_been_silent(lead):
+def test_coordinator_reports_how_long_each_voter_and_learner_has_been_silent(lead):
     lead.learn("x")
     lead.alive = {"a", "b"}
     lead.pass_time(0.5)
@@ -310,7 +310,7 @@ def test_coordinator_does_not_hand_over_in_the_middle_of_a_replacement(lead):
     assert lead.node.replica.accepts_commands
 
 
-def test_old_replica_that_another_coordinator_left_beside_the_new_one_is_removed(lead):
+def test_old_replica_left_over_from_an_unfinished_replacement_is_removed(lead):
     lead.alive.discard("a")
     lead.learn("a2", name="a")
     lead.node.replica.propose_config(lead.time.now, Config((*lead.config.voters, Voter("r-a2", "a", "at a2"))))

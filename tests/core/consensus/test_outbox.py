@@ -37,7 +37,7 @@ def persist(outbox):
     outbox.persist(Persist(outbox.next_write_number))
 
 
-def test_peer_message_gets_a_sender_a_timestamp_and_a_lamport_value(outbox):
+def test_peer_message_gets_a_sender_a_time_and_a_lamport_timestamp(outbox):
     outbox.send("r-b", REFUSE)
     stamped = msgspec.structs.replace(
         REFUSE, cluster="c1", sender="r-a", receiver="r-b", incarnation=4, clock=6, timestamp=1001.0
@@ -45,7 +45,7 @@ def test_peer_message_gets_a_sender_a_timestamp_and_a_lamport_value(outbox):
     assert list(outbox.take(1.0)) == [SendPeer("r-b", stamped)]
 
 
-def test_lamport_values_increase_in_the_order_of_sending(outbox):
+def test_lamport_timestamps_increase_in_send_order(outbox):
     outbox.send_after_persist("r-b", REFUSE)
     persist(outbox)
     outbox.end_iteration(has_unwritten_changes=False)
@@ -133,7 +133,7 @@ def test_answers_sent_together_share_one_frame(outbox):
     assert effect.message.clock == 8
 
 
-def test_messages_to_the_broker_and_replies_have_increasing_lamport_values(outbox):
+def test_broker_messages_and_replies_have_increasing_lamport_timestamps(outbox):
     outbox.send_broker(RegisterSession(nonce="n"))
     outbox.answer(DirectOrigin((b"x",)), LOGIN, {"users": []})
     broker, reply = outbox.take(1.0)
@@ -142,7 +142,7 @@ def test_messages_to_the_broker_and_replies_have_increasing_lamport_values(outbo
     assert read_reply(reply.body)[1]["clock"] == 7
 
 
-def test_publication_keeps_the_time_and_lamport_value_of_its_entry(outbox, lamport):
+def test_publication_keeps_its_entrys_time_and_lamport_timestamp(outbox, lamport):
     outbox.publish(Publication("geral", False, "ana", "oi", 1, 2, "2", 7.0, 3))
     (effect,) = outbox.take(1.0)
     assert isinstance(effect, Publish)
@@ -151,7 +151,7 @@ def test_publication_keeps_the_time_and_lamport_value_of_its_entry(outbox, lampo
     assert lamport.value == 6
 
 
-def test_each_effect_has_its_own_lamport_value(outbox, lamport):
+def test_each_effect_has_its_own_lamport_timestamp(outbox, lamport):
     event = BrokerOpened(role="b", start=1)
     outbox.send("r-b", REFUSE)
     outbox.report(event)

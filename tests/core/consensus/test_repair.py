@@ -391,7 +391,7 @@ def test_server_sends_only_entries_that_it_has():
     assert [message.batches for _, message in server.said(RepairReply)] == [(MIDDLE,), ()]
 
 
-def test_repairing_server_tells_its_peers_a_new_address():
+def test_repairing_server_sends_its_new_address_to_peers():
     patient = Patient(damaged(rows(epoch(1), 2, 2), 1))
     patient.letters.clear()
     patient.repair.change_address("elsewhere")

@@ -59,7 +59,7 @@ def test_server_with_a_new_disk_is_a_follower_only_when_both_changes_are_committ
     assert ("is one of 3 voters" if role == "follower" else "does not vote yet") in announcement
 
 
-def test_survivor_of_two_wiped_disks_names_them_and_not_the_firewall():
+def test_surviving_server_blames_two_wiped_disks_and_not_the_firewall():
     survivor = Server("b", VOTERS, rank=2)
     copy_log(survivor, ADDED, commit=0)
     survivor.wait(5.0)

@@ -101,7 +101,7 @@ def test_append_is_repeated_from_the_index_given_in_its_rejection(b):
     assert message.batches[-1].last == 2
 
 
-def test_higher_hint_of_a_later_append_does_not_undo_the_search_for_the_common_entry(b):
+def test_later_rejection_with_a_higher_hint_does_not_restart_the_search_for_a_common_entry(b):
     b.hear(ack("a", 2))
     for hint in (0, 1):
         b.hear(from_peer("c", AppendRejected(epoch=epoch(1, "b"), hint=hint, seq=10**6)))

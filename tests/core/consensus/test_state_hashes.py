@@ -201,7 +201,7 @@ def unverified():
     return server
 
 
-def test_snapshot_is_verified_for_good_by_the_agreed_state_hash(unverified):
+def test_agreed_state_hash_permanently_verifies_a_snapshot(unverified):
     unverified.hear(append(prev=log_to(AT).position, mark=own_mark(unverified)))
     unverified.wait(DEFAULTS.flush_after)
     assert unverified.disk.meta["is_copy"] == (0,)
@@ -210,7 +210,7 @@ def test_snapshot_is_verified_for_good_by_the_agreed_state_hash(unverified):
     assert (reports[0], reports[-1]) == (True, False)
 
 
-def test_snapshot_that_differs_from_the_agreed_state_is_discarded_and_halts_nobody(unverified):
+def test_mismatched_snapshot_is_discarded_without_halting_any_server(unverified):
     with pytest.raises(WrongTablesError, match="disputed"):
         unverified.hear(append(prev=log_to(AT).position, mark=(AT, BAD)))
     assert unverified.halted == ""

@@ -174,7 +174,7 @@ def test_server_that_cannot_read_the_stream_does_not_run_for_coordinator_until_i
     assert a.plays(Role.ESTABLISHING)
 
 
-def test_coordinator_without_an_answer_from_nats_gives_way_at_the_next_write(a):
+def test_coordinator_steps_down_at_the_next_write_if_nats_is_not_responding(a):
     establish(a)
     a.node.on_stream_trouble(Sentence("stream_silent"), a.time.now)
     a.wait(1)
@@ -184,7 +184,7 @@ def test_coordinator_without_an_answer_from_nats_gives_way_at_the_next_write(a):
     assert a.plays(Role.FOLLOWER)
 
 
-def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
+def test_lower_ranks_do_not_wait_for_a_server_that_cannot_read_the_stream():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     for trouble in (None, Sentence("stream_login")):
         server.node.on_stream_trouble(trouble, server.time.now)
@@ -192,11 +192,11 @@ def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
     assert [answer.eligible for _to, answer in server.said(PreVoteReply)] == [True, False]
 
 
-def test_coordinator_wakes_to_append_again(a):
+def test_coordinator_wakes_up_to_retry_an_append(a):
     assert a.node.replica.deadline() <= a.time.now + APPEND_RETRY_INTERVAL
 
 
-def test_backlog_is_appended_in_messages_that_fit(monkeypatch):
+def test_backlog_is_split_into_messages_within_the_size_limit(monkeypatch):
     monkeypatch.setattr(stream, "MESSAGE_BYTES_MAX", 1)
     a = Server("a", ("a",), rank=1, is_streamed=True)
     a.turn()

@@ -29,7 +29,7 @@ def test_timeout_grows_with_late_answers_and_shrinks_when_they_stop():
 
 
 @pytest.mark.parametrize(("now", "factor"), [(OVERDUE_MAX, 4), (OVERDUE_MAX + MOMENT, 1)], ids=["stall", "outage"])
-def test_answers_that_were_held_up_together_are_judged_by_the_first(now, factor):
+def test_answers_delayed_together_are_measured_by_the_first(now, factor):
     timeouts = TimeoutBackoff()
     for expired_at in (0.0, 1.0, 2.0):
         timeouts.on_late_reply(expired_at, now)

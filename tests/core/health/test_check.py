@@ -26,26 +26,26 @@ def run_check(members_at):
     return check.state, now
 
 
-def test_check_does_not_end_between_the_two_changes_that_replace_a_disk():
+def test_health_check_waits_for_both_steps_of_a_disk_replacement():
     state, _seconds = run_check(lambda now: REJOINING if now < 0.3 else REMOVED if now < 1.5 else PROMOTED)
     assert (tuple(state.voters), state.condition) == (VOTERS, "healthy")
 
 
-def test_check_ends_in_time_if_the_new_disk_gets_no_vote():
+def test_health_check_times_out_if_the_new_disk_never_becomes_a_voter():
     state, seconds = run_check(lambda now: REJOINING if now < 0.3 else REMOVED)
     assert (tuple(state.voters), state.learners) == (VOTERS[1:], {"s1": "alive"})
     assert seconds <= CHECK_SECONDS_MAX + STEP_SECONDS
 
 
 @pytest.mark.parametrize(("target", "is_reached"), [("s3", True), (BROKER, False)])
-def test_only_a_reply_at_a_servers_own_port_shows_that_such_ports_are_reached(target, is_reached):
+def test_only_a_direct_reply_proves_that_server_ports_are_reachable(target, is_reached):
     """Behind a firewall that admits only the broker's port, silent servers must not count as down."""
     check = ClusterCheck(0.0, None, Memory())
     check.on_reply(Question(target, ""), {"name": "s3", "voters": VOTERS}, 0.0)
     assert check.observations().reaches_server_ports == is_reached
 
 
-def test_confirmation_that_takes_as_long_as_a_slow_write_still_shows_a_working_chat():
+def test_slow_confirmation_still_counts_as_a_working_chat():
     check, now, waiting = ClusterCheck(0.0, None, Memory()), 0.0, []
     check.has_proxy = True
     status = {"name": "s3", "role": "coordinator", "coordinator": "s3", "epoch": 1, "quorum": True, "voters": VOTERS}

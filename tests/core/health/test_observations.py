@@ -13,32 +13,32 @@ KEYS = ("name", "role", "epoch", "last", "voters", "learners", "quorum", "no_quo
 
 
 @pytest.mark.parametrize("value", [None, 1.5, b"x", {"a": 1}, [None], [[1, 2]]])
-def test_field_of_another_type_is_unknown(value):
+def test_field_with_the_wrong_type_is_unknown(value):
     assert read_status(dict.fromkeys(KEYS, value)) == ServerStatus()
 
 
-def test_voter_that_has_confirmed_nothing_to_a_new_coordinator_has_no_figure():
+def test_voter_has_no_progress_value_until_it_acknowledges_the_new_coordinator():
     status = read_status({"last": 300, "copies": [["s1", 300, 2.0], ["s2", 1, 0.1]]})
     assert status.copies == {"s1": Copy(None, 2.0), "s2": Copy(1, 0.1)}
 
 
-def test_voter_with_two_disks_has_no_figure():
+def test_voter_with_two_disks_has_no_progress_value():
     assert read_status({"last": 9, "copies": [["s1", 0, 2.0], ["s1", 0, 0.1]]}).copies == {"s1": Copy(None, 0.1)}
 
 
-def test_coordinator_that_no_majority_has_confirmed_is_not_named():
+def test_unconfirmed_coordinator_is_not_reported():
     state = assess(msgspec.structs.replace(observed(), confirmation=None))
     assert (state.service, state.coordinator, state.has_fault) == ("unknown", "", True)
 
 
 @pytest.mark.parametrize(("delay", "state"), [(1.0, "killed"), (-1.0, "alive")])
-def test_newer_of_the_supervisors_report_and_a_reply_counts(delay, state):
+def test_newer_of_supervisor_report_and_reply_wins(delay, state):
     observations = observed()
     processes = Processes(observations.began_at + delay, {"s1": "killed"})
     assert assess(observations, processes).voters["s1"].state == state
 
 
-def test_prompt_that_reaches_only_the_broker_sees_that_the_reference_lacks_a_live_voter():
+def test_broker_only_prompt_detects_a_live_voter_missing_from_the_reference():
     full = observed()
     observations = msgspec.structs.replace(
         full, statuses={"s3": full.statuses["s3"]}, reaches_server_ports=False, listed=("s2", "s3")
@@ -52,12 +52,12 @@ def test_advice_for_paused_servers_is_to_resume_them():
     assert view_of(assess(observations, processes), FaultsInForce((), ())).problem.endswith("/resume s1,s3.")
 
 
-def test_voter_that_hears_no_coordinator_is_not_alive_beside_others_that_do_but_confirm_too_slowly():
+def test_voter_without_a_coordinator_is_not_alive_while_others_confirm_slowly():
     state = assess(msgspec.structs.replace(observed(cut_off=["s1"]), confirmation=None))
     assert [voter.state for voter in state.voters.values()] == ["unknown", "alive", "alive"]
 
 
-def test_voter_that_has_ended_since_its_reply_is_not_called_cut_off():
+def test_voter_that_exited_after_replying_is_not_reported_as_cut_off():
     seen = observed(cut_off=["s1"], copies=[["s1", 0, 1.2], ["s2", 0, 0.05]])
     assert assess(seen).voters["s1"].state == "cut_off"
     last_reply = msgspec.structs.replace(seen.statuses["s1"], time=seen.statuses["s3"].time - 1.3)
@@ -67,7 +67,7 @@ def test_voter_that_has_ended_since_its_reply_is_not_called_cut_off():
     )
 
 
-def test_coordinators_word_shows_a_cut_from_the_proxy_while_the_reference_and_the_voters_port_are_silent():
+def test_coordinator_reports_a_proxy_cut_while_the_reference_and_voter_are_silent():
     seen = observed(without_proxy=["s1"])
     state = assess(msgspec.structs.replace(seen, statuses={"s3": seen.statuses["s3"]}, listed=None))
     assert (state.cut_from_proxy, state.silent_roles) == (("s1",), ("reference",))

@@ -121,7 +121,7 @@ def test_condition_and_verdict_agree_with_the_exit_status(seen, report, conditio
     assert bool(status_of(state).problems) == (condition != "healthy")
 
 
-def test_stopped_learner_is_listed_and_is_no_problem():
+def test_stopped_learner_is_listed_but_not_as_a_problem():
     health = status_of(state_of(observed(), {"s4": "killed"}, servers=(*VOTERS, "s4")))
     assert [(learner.name, learner.state) for learner in health.learners] == [("s4", "killed")]
     assert [server.name for server in health.servers] == list(VOTERS)
@@ -134,13 +134,13 @@ def test_removed_server_that_is_still_listed_is_neither_learner_nor_external():
     assert (state.learners, state.external) == ({}, ("theirs",))
 
 
-def test_silent_voter_is_down_if_it_has_reported_why_but_not_once_it_answers_again():
+def test_voter_that_reported_its_exit_is_down_until_it_answers_again():
     stops = {"s1": Halted(role="server", name="s1", reason="the disk is full")}
     assert "s1 has halted: the disk is full." in status_of(state_of(observed(["s2", "s3"]), stops=stops)).verdict
     assert state_of(observed(), stops=stops).stops == {}
 
 
-def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
+def test_majority_lost_to_a_blank_disk_is_not_blamed_on_the_network():
     seen = observed(["s1", "s3"], has_coordinator=False, no_quorum=True)
     blank = replace(seen.statuses["s1"], status=replace(seen.statuses["s1"].status, role="learner", last=0))
     health = status_of(state_of(replace(seen, statuses={**seen.statuses, "s1": blank}), {"s2": "killed"}))
@@ -150,7 +150,7 @@ def test_majority_that_a_blank_disk_has_ended_is_not_blamed_on_the_network():
 
 
 @pytest.mark.parametrize("reason", ["older_copy", "older_life"])
-def test_older_copies_lead_to_recover_only_if_the_rest_is_no_majority(reason):
+def test_outdated_copies_suggest_recovery_only_if_the_rest_lack_a_majority(reason):
     def verdict(seen, *names):
         halted = {
             name: Halted(role="server", name=name, reason=reason, fields={"epoch": 2, "count": 9}) for name in names
@@ -170,13 +170,13 @@ def test_stopped_learner_keeps_the_spelling_of_its_name():
     assert remarks_on(state_of(observed(), stops=stops)) == "lab-04 has halted: the disk is full."
 
 
-def test_report_of_the_same_moment_replaces_a_check_only_from_a_later_position():
+def test_simultaneous_report_replaces_a_check_only_if_its_position_is_later():
     seen = replace(observed(), position=2)
     states = [assess(seen, Processes(seen.began_at, {"s1": "killed"}, position)).state_of("s1") for position in (1, 3)]
     assert states == ["alive", "killed"]
 
 
-def test_learner_joins_no_two_sides():
+def test_learner_does_not_bridge_a_partition():
     links = Links([("s1", "s2"), ("s1", "s3"), ("s5", "s1"), ("s5", "s2"), ("s5", "s3")])
     assert links.sides(VOTERS, ["s4", "s5"]) == [["s2", "s3", "s4"], ["s1"], ["s5"]]
 
@@ -189,7 +189,7 @@ def test_voters_on_both_sides_of_a_cut_count_for_the_candidate_between_them():
     assert (state.service, state.contact_count) == ("electing", 3)
 
 
-def test_cut_between_followers_lowers_the_margin():
+def test_cut_between_followers_lowers_the_failure_margin():
     assert [Links(cuts).spare_count(FIVE, 3) for cuts in ([], [("s1", "s2")], [("s1", "s2"), ("s1", "s3")])] == [
         2,
         2,
@@ -197,6 +197,6 @@ def test_cut_between_followers_lowers_the_margin():
     ]
 
 
-def test_server_with_a_slow_disk_has_one_state_whether_or_not_a_check_falls_between_its_writes():
+def test_slow_disk_server_state_does_not_depend_on_check_timing():
     checks = observed(cut_off=["s1"]), observed(["s2", "s3"])
     assert {state_of(seen, disk_delays={"s1": 3.0}).state_of("s1") for seen in checks} == {"unresponsive"}

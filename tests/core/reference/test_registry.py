@@ -201,7 +201,7 @@ def test_unchanged_heartbeat_writes_nothing_to_disk(reference):
     assert reference.effects == ["ReplyTo"]
 
 
-def test_program_without_the_key_cannot_use_up_the_lamport_clock(reference):
+def test_program_without_the_key_cannot_exhaust_the_lamport_clock(reference):
     answer = reference.ask_raw(write_request("rank", {"user": "evil", "replica": "r"}, CLOCK_MAX, 0.0), NOW, EXTERNAL)
     assert answer[1]["clock"] < CLOCK_AHEAD_MAX
 

@@ -42,7 +42,7 @@ def busy():
     return server
 
 
-def test_busy_follower_stores_and_acknowledges_at_once_and_applies_a_moment_later(busy):
+def test_busy_follower_acknowledges_immediately_and_applies_later(busy):
     node = busy.node
     assert busy.said(AppendAccepted)[-1][1].match == node.log.durable_index == node.log.last.index
     assert node.chat.applied < node.replica.commit_index
@@ -127,7 +127,7 @@ def test_idle_follower_suspects_a_silent_coordinator_in_time(idle):
     assert idle.time.now == pytest.approx(heard + patience)
 
 
-def test_coordinator_steps_down_in_time_after_its_quorum_was_remembered():
+def test_coordinator_with_a_cached_quorum_steps_down_in_time():
     server = Server("c", VOTERS)
     establish(server, "a", "b")
     server.wait(DEFAULTS.quorum_timeout / 2)
@@ -188,7 +188,7 @@ def test_idle_coordinator_skips_its_timers_at_most_heartbeats():
 
 
 @pytest.mark.parametrize("has_news", [False, True])
-def test_idle_follower_skips_its_timers_only_at_heartbeats_without_news(idle, has_news):
+def test_idle_follower_skips_timers_only_for_unchanged_heartbeats(idle, has_news):
     last = idle.node.log.last
     with patch.object(idle.node.election, "tick", wraps=idle.node.election.tick) as timers:
         for number in range(30):

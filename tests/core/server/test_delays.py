@@ -36,7 +36,7 @@ def probed(answers):
         pytest.param([0.0, *[None] * 8, 0.01], 0.01, id="an outage is forgotten"),
     ],
 )
-def test_link_costs_the_mean_time_until_an_answer(answers, mean):
+def test_link_delay_is_the_mean_response_time(answers, mean):
     assert probed(answers).mean_seconds(len(answers) / 2) == pytest.approx(mean)
 
 

@@ -141,5 +141,5 @@ def gives_up_at(*, reaches_broker, reference_from):
         (True, 1e9, JOIN_TIMEOUT_WITHOUT_REFERENCE),
     ],
 )
-def test_newcomer_that_reaches_the_broker_outlasts_a_reference_that_is_down(reaches_broker, reference_from, expected):
+def test_newcomer_connected_to_the_broker_survives_a_reference_outage(reaches_broker, reference_from, expected):
     assert gives_up_at(reaches_broker=reaches_broker, reference_from=reference_from) == pytest.approx(expected, abs=1)

@@ -197,7 +197,7 @@ def test_sender_with_the_cluster_key_can_set_a_clock_to_any_time(lead):
     assert (answer["status"], moved) == ("OK", -86_400)
 
 
-def test_follower_forwards_the_change_of_a_teacher_without_the_key():
+def test_follower_forwards_a_teachers_membership_change_without_the_key():
     follower = Server("b", VOTERS)
     append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     follower.hear(from_peer("c", append))

@@ -239,7 +239,7 @@ def test_server_stops_if_a_different_cluster_is_served(teller):
     assert "different cluster" in server.halted
 
 
-def test_server_with_a_rank_goes_on_if_the_reference_serves_a_different_cluster():
+def test_ranked_server_keeps_running_if_the_reference_serves_another_cluster():
     """Any user of the machine can be the first to send a heartbeat to a reference that has restarted."""
     server = Server("b", VOTERS)
     server.node.on_reference({"status": "OK", "rank": 2}, server.time.now)
@@ -248,7 +248,7 @@ def test_server_with_a_rank_goes_on_if_the_reference_serves_a_different_cluster(
     assert not server.halted
 
 
-def test_reference_cannot_use_up_the_lamport_clock_of_a_server():
+def test_reference_cannot_exhaust_a_servers_lamport_clock():
     """The reference may be another group's, and repeat whatever number one of its clients has sent."""
     server = Server("b", VOTERS)
     server.node.on_reference({"status": "OK", "rank": 2, "clock": CLOCK_MAX}, server.time.now)

@@ -41,7 +41,7 @@ def test_setting_the_clock_does_not_affect_timers():
     assert town.node.replica.promised == epoch(1, "a")
 
 
-def test_lamport_values_increase_from_entry_to_entry_in_the_log():
+def test_lamport_timestamps_increase_along_the_log():
     """§11 and I13."""
     town = Town()
     town.tell("clock", adjust=-86_400.0)

@@ -114,14 +114,14 @@ def test_cached_message_that_is_hidden_while_a_read_waits_is_not_shown(town):
     assert {message.get("rule") for message in page["messages"]} == {"message_hidden"}
 
 
-def test_name_that_is_protected_while_a_read_waits_keeps_the_reader_out(town):
+def test_queued_read_is_refused_if_the_name_becomes_protected(town):
     send(town, *[("lab/spy", HISTORY)] * 5, ("lab/spy", request("history", user="bia")))
     send(town, ("phone/bia", request("protect", user="bia", name_code=new_code())))
     _sender, reply = replies(town, turns=6)[-1]
     assert reply["rule"] == "name_protected"
 
 
-def test_reads_wait_for_a_busy_role_in_the_same_process_but_not_for_ever(town):
+def test_reads_wait_a_limited_time_for_a_busy_role_in_the_same_process(town):
     town.node.requests.read_queue.is_cpu_contended = True
     send(town, ("reader", HISTORY))
     assert served(town, turns=3) == []
@@ -129,7 +129,7 @@ def test_reads_wait_for_a_busy_role_in_the_same_process_but_not_for_ever(town):
     assert served(town) == ["reader"]
 
 
-def test_linear_reads_share_a_confirmation_only_within_one_turn():
+def test_linearizable_reads_share_a_confirmation_only_within_one_turn():
     server = Server("b", ("a", "b", "c"))
     establish(server, "a")
     server.letters.clear()

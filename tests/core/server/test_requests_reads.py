@@ -146,7 +146,7 @@ def test_answer_to_an_older_append_does_not_confirm_a_linearizable_read(b):
 
 
 @pytest.mark.parametrize("is_deposed", [False, True])
-def test_write_is_refused_for_a_closed_class_only_by_a_coordinator_that_a_majority_confirms(b, is_deposed):
+def test_only_a_confirmed_coordinator_refuses_a_write_for_a_closed_class(b, is_deposed):
     """Its successor may have opened the class, and stored an earlier attempt of the write."""
     b.ask(request("moderate", action="close"))
     acknowledge(b, "a")

@@ -331,7 +331,7 @@ def test_write_forwarded_to_a_coordinator_that_stops_answering_goes_to_the_next_
     assert forwarded(server) == [("c", key(1))]
 
 
-def test_session_that_is_asked_for_twice_before_its_commit_is_logged_once(b):
+def test_session_requested_twice_before_its_commit_is_logged_once(b):
     last = b.node.log.last.index
     b.from_broker(RegisterSession(nonce="y.1"), RegisterSession(nonce="y.1"))
     assert b.node.log.last.index == last + 1

@@ -73,7 +73,7 @@ class Pair:
             assert self.b.disk.tables[table].rows == self.a.disk.tables[table].rows, table
 
 
-def test_newcomer_applies_nothing_that_the_snapshot_has_and_stays_itself():
+def test_newcomer_skips_entries_covered_by_the_snapshot_and_keeps_its_identity():
     pair = Pair()
     pair.run_until(lambda: "begun" in pair.steps)
     node = pair.b.node
@@ -84,20 +84,20 @@ def test_newcomer_applies_nothing_that_the_snapshot_has_and_stays_itself():
     assert [event.step for event in why_down(pair.events, "b", "running")[1]] == ["begun", "installed"]
 
 
-def test_server_that_lacks_little_applies_the_log():
+def test_slightly_lagging_server_uses_the_log_instead_of_a_snapshot():
     pair = Pair(messages=10)
     pair.finish()
     assert pair.steps == []
 
 
-def test_chat_goes_on_and_its_changes_reach_the_snapshot():
+def test_writes_during_a_transfer_are_included_in_the_snapshot():
     pair = Pair()
     pair.run_until(lambda: "installed" in pair.steps, each=lambda: pair.write(1))
     assert pair.events[-1].index > pair.events[0].index + 10
     pair.finish()
 
 
-def test_large_page_travels_in_bounded_parts():
+def test_large_page_is_sent_in_bounded_parts():
     pair, sizes = Pair(), []
     pair.a.ask(request("change_channel", user="ana", channel="geral", topic="t" * 150))
     pair.alter = lambda message: sizes.append(message) or message
@@ -140,14 +140,14 @@ def test_damaged_snapshot_is_not_installed(damage):
     assert pair.steps == ["begun", "damaged"]
 
 
-def test_lost_part_is_asked_for_again():
+def test_lost_part_is_requested_again():
     pair = Pair()
     pair.alter = once(3, lambda part: None)
     pair.finish()
     assert pair.steps == ["begun", "installed"]
 
 
-def test_sender_that_restarts_refuses_and_the_log_is_applied():
+def test_receiver_falls_back_to_the_log_if_the_sender_restarts():
     pair = Pair()
     pair.run_until(lambda: pair.b.node.snapshot.received_bytes)
     pair.a.start()
@@ -155,7 +155,7 @@ def test_sender_that_restarts_refuses_and_the_log_is_applied():
     assert pair.steps == ["begun", "refused"]
 
 
-def test_receiver_that_crashes_keeps_no_page():
+def test_crashed_receiver_discards_partial_pages():
     pair = Pair()
     pair.run_until(lambda: pair.b.node.snapshot.received_bytes > 500)
     assert pair.b.disk._staged
@@ -164,7 +164,7 @@ def test_receiver_that_crashes_keeps_no_page():
     pair.finish()
 
 
-def test_silent_sender_is_given_up(monkeypatch):
+def test_transfer_from_a_silent_sender_is_abandoned(monkeypatch):
     monkeypatch.setattr(snapshot_receiver, "PROGRESS_TIMEOUT", 1.0)
     pair = Pair()
     pair.alter = lambda message: None if isinstance(message, SnapshotPart) else message
@@ -172,7 +172,7 @@ def test_silent_sender_is_given_up(monkeypatch):
     assert pair.steps == ["begun", "silence"]
 
 
-def test_receiver_that_is_too_slow_for_the_changes_is_forgotten(monkeypatch):
+def test_sender_drops_a_receiver_that_cannot_keep_up(monkeypatch):
     monkeypatch.setattr(snapshot_sender, "CHANGES_MAX", 10)
     pair = Pair()
     pair.run_until(lambda: pair.b.node.snapshot.received_bytes)
@@ -223,7 +223,7 @@ def test_sender_does_not_answer_a_late_request(transfer, number):
     assert sender.letters == []
 
 
-def test_complete_snapshot_waits_for_the_log_and_is_given_up_without_it(monkeypatch):
+def test_complete_snapshot_is_abandoned_if_the_log_never_arrives(monkeypatch):
     monkeypatch.setattr(snapshot_receiver, "PROGRESS_TIMEOUT", 1.0)
     pair = Pair()
     pair.run_until(lambda: "begun" in pair.steps)

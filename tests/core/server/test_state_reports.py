@@ -52,7 +52,7 @@ def test_change_of_the_voters_is_reported_as_an_entry_without_a_user():
 
 
 @pytest.mark.parametrize("delay", [[], ["hold s3 s1"]], ids=["in step", "one follower late"])
-def test_retry_of_a_refused_write_is_no_repeat_but_a_retry_of_its_success_is(delay):
+def test_only_a_retry_of_a_successful_write_is_reported_as_a_repeat(delay):
     write = ["publish ana geral oi id same", "run 0.1"]
     attempts = [*write, "channel ana geral", "run 0.1", *write, *write]
     events, _ = scripted(3, "login ana", "run 0.2", *delay, *attempts, "release", "run 1")

@@ -55,12 +55,12 @@ def observed(shared_cluster):
 
 @pytest.mark.parametrize("row", TABLE, ids=name_of)
 @pytest.mark.parametrize("shared_cluster", ["threads"], indirect=True)
-def test_command_has_its_effect_until_the_cure(observed, row):
+def test_fault_command_takes_effect_until_it_is_healed(observed, row):
     row.check(observed, *row.targets)
 
 
 @pytest.mark.parametrize("shared_cluster", ["threads"], indirect=True)
-def test_targets_without_a_row_are_refused(observed):
+def test_unsupported_targets_are_refused(observed):
     running_roles = observed.attempt("/pause nobody")["error"].partition("choose from ")[2].rstrip(".").split(", ")
     assert set(running_roles) == {*ROLES, *SERVERS}
     covered = {(row.command, frozenset(row.targets)) for row in TABLE}
@@ -91,7 +91,7 @@ def test_command_reaches_a_server_that_joined(observed, row):
 
 
 @needs("nats-server")
-def test_commands_for_a_nats_server_have_their_effect_until_the_cure(context, tmp_path):
+def test_nats_fault_commands_take_effect_until_they_are_healed(context, tmp_path):
     with observed_cluster("nats", context, tmp_path) as cluster:
         for command, cure, keeps_its_port in (("pause", "resume", True), ("kill", "restart", False)):
             cluster.run(f"/{command} n1")
@@ -105,7 +105,7 @@ def test_commands_for_a_nats_server_have_their_effect_until_the_cure(context, tm
 # Nothing escapes the table.
 
 
-def test_every_command_that_changes_the_cluster_has_a_row():
+def test_every_command_that_changes_the_cluster_has_a_test_case():
     commands = {command.name for command in COMMANDS if command.group in ("lab", "cluster", "teach")}
     assert commands - READING_COMMANDS - NETWORK_COMMANDS == {row.command for row in TABLE}
 

@@ -77,7 +77,7 @@ def test_process_is_reported_as_paused_only_when_the_system_has_stopped_it(monke
 
 
 @pytest.mark.skipif(not hasattr(os, "waitid"), reason="the system does not tell whether a process is suspended")
-def test_process_that_somebody_else_has_suspended_is_paused_and_can_be_resumed():
+def test_externally_suspended_process_counts_as_paused_and_can_be_resumed():
     with running(replace(plan("tcp", servers=1), processes=True)) as cluster, Client(cluster.broker) as client:
         control = ControlClient(cluster.folder.control)
         os.kill(control.info()["processes"]["s1"], signal.SIGSTOP)

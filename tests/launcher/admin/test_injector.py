@@ -241,12 +241,12 @@ def test_repeating_an_unconfirmed_request_does_not_confirm_it(world, held_marks,
     assert [list(world.ask(fault)["unconfirmed"]) for _ in range(2)] == [["s1"], ["s1"]]
 
 
-def test_mark_of_an_earlier_launcher_confirms_nothing(world, held_marks):
+def test_mark_from_an_earlier_launcher_does_not_confirm_a_fault(world, held_marks):
     world.injector.on_mark("s1", 1000)
     assert not world.ask(Pause("s1"))["done"]
 
 
-def test_server_that_drops_out_has_not_confirmed_its_pause(world, held_marks):
+def test_disconnected_server_has_not_confirmed_its_pause(world, held_marks):
     class Client(JournalClient):
         def _exchange(self, request, wait_ms):
             reply = world.ask(request)
@@ -264,7 +264,7 @@ def test_role_counts_as_running_until_it_confirms_its_pause(world, held_marks):
     assert world.state("s1") == RoleState("s1", "paused")
 
 
-def test_role_that_does_not_end_is_neither_reported_as_killed_nor_wiped(world):
+def test_role_that_does_not_exit_is_not_reported_as_killed_or_wiped(world):
     role = world.roles["s1"]
     role.kill = role.stop = role.join = lambda: False
     assert list(world.ask(Kill("s1"))["unconfirmed"]) == ["s1"]

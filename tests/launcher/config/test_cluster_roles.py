@@ -36,12 +36,12 @@ def test_teacher_chooses_the_voters_exactly_when_the_cluster_is_open(cluster, by
     assert [role_configs(cluster)[name].votes_by_hand for name in SERVERS] == [by_hand] * 3
 
 
-def test_new_address_of_a_machine_that_listens_everywhere_restarts_nothing():
+def test_address_change_restarts_nothing_when_listening_on_all_interfaces():
     told = {name: orders for name, orders in changes(OPEN, OPEN.moved("10.0.0.2")).items() if orders != []}
     assert told == {name: [HostChanged("10.0.0.1", "10.0.0.2")] for name in SERVERS}
 
 
-def test_new_address_of_a_machine_that_listens_on_one_network_restarts_every_role():
+def test_address_change_restarts_every_role_when_listening_on_one_interface():
     on_one = replace(OPEN, addresses=replace(OPEN.addresses, host="10.0.0.1"))
     assert all(orders is None for orders in changes(on_one, on_one.moved("10.0.0.2")).values())
 
@@ -64,7 +64,7 @@ def test_child_process_reads_the_configuration_that_a_thread_would_get():
         assert getattr(read_config(line), "folder", None) == getattr(config, "folder", None)
 
 
-def test_parsed_flags_stop_at_the_entry_of_each_launch_command():
+def test_parsed_flags_do_not_leak_past_each_launch_command():
     root = Path(coreto.__file__).parent
     sources = [*(root / "launcher").rglob("*.py"), *(root / "cli" / "launch").glob("*.py")]
     takers = {name for file in sources for name in re.findall(r"def (\w+)\([^)]*Namespace", file.read_text("utf-8"))}

@@ -213,7 +213,7 @@ def test_deleted_server_that_was_no_longer_a_voter_is_not_created_again(folder):
     assert [bootstrap_record.name for bootstrap_record in prepared(folder, 3)] == ["s1", "s2", "s3", "s4"]
 
 
-def test_more_servers_than_before_are_learners_after_the_others(folder):
+def test_extra_servers_are_added_as_learners(folder):
     assert folder.take()
     born = folder.bootstrap_cluster(3)
     complete = prepared(folder, 5)
@@ -271,7 +271,7 @@ def test_join_code_that_was_made_before_the_first_start_does_not_prevent_it(fold
 
 
 @needs_links
-def test_link_to_a_disk_that_is_not_there_founds_no_cluster(folder, tmp_path):
+def test_link_to_a_missing_disk_does_not_create_a_cluster(folder, tmp_path):
     assert folder.take()
     folder.server("s1").parent.mkdir()
     folder.server("s1").symlink_to(tmp_path / "unplugged")
@@ -307,7 +307,7 @@ def test_folder_of_another_program_with_our_names_is_refused_and_left_unchanged(
     assert list(content(folder.path).values()) == [b"hers"]
 
 
-def test_files_of_the_user_in_our_folder_keep_their_paths_through_every_wipe(folder):
+def test_user_files_in_the_data_folder_survive_every_wipe(folder):
     assert folder.take()
     paths = ["servers/s1/notes.txt", "servers/server1/messages.json", "people/ana.json", "reference/ranks.json"]
     own_files = [folder.path / path for path in paths]
@@ -340,7 +340,7 @@ OUR_NAMES = [
 
 @pytest.mark.parametrize("is_used", [False, True], ids=["new folder", "our folder"])
 @pytest.mark.parametrize("path", OUR_NAMES)
-def test_file_of_the_user_with_one_of_our_names_survives_starts_and_a_reset(folder, path, is_used):
+def test_user_file_with_a_reserved_name_survives_starts_and_a_reset(folder, path, is_used):
     if is_used:
         assert folder.take()
         folder.release()
@@ -359,7 +359,7 @@ def test_file_of_the_user_with_one_of_our_names_survives_starts_and_a_reset(fold
     assert any(b"her own work" in kept for kept in content(folder.path).values())
 
 
-def test_reset_keeps_files_with_a_file_managers_names_and_the_next_start_ignores_them(folder):
+def test_reset_keeps_file_manager_files_and_the_next_start_ignores_them(folder):
     assert folder.take()
     folder.bootstrap_cluster(3)
     files = [folder.server("s1") / ".DS_Store", folder.server("s3") / "._notes", folder.path / "servers/desktop.ini"]
@@ -382,13 +382,13 @@ def test_database_with_a_damaged_beginning_is_deleted_by_a_reset(folder, lost_by
     assert list(content(folder.path)) == ["lock"]
 
 
-def test_database_whose_first_page_is_still_in_its_write_ahead_log_is_ours(tmp_path):
+def test_database_with_its_first_page_still_in_the_wal_is_recognised(tmp_path):
     with opened(tmp_path / "running"):
         shutil.copytree(tmp_path / "running", tmp_path / "killed")
     assert [is_own_file(file) for file in (tmp_path / "killed").iterdir()] == [True, True]
 
 
-def test_reset_makes_room_for_a_server_whose_file_is_damaged_beyond_recognition(folder):
+def test_reset_clears_an_unrecognisable_server_file(folder):
     assert folder.take()
     folder.bootstrap_cluster(1)
     (folder.server("s1") / FILE_NAME).write_bytes(b"noise" * 1000)

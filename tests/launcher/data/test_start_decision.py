@@ -149,18 +149,18 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
         (folder(single="newer"), "It is newer.", "It is newer."),
     ],
 )
-def test_up_decides_as_its_table_says(contents, plain, taking_over):
+def test_up_follows_its_decision_table(contents, plain, taking_over):
     for flags, expected in ((UpFlags(3), plain), (UpFlags(3, takes_over=True), taking_over)):
         decision = decide_up(contents, flags)
         assert expected in decision.reason if isinstance(expected, str) else decision == expected
 
 
 @pytest.mark.parametrize("lab", LABS)
-def test_file_that_may_be_intact_gets_no_advice_to_replace_it(lab):
+def test_replacing_a_possibly_intact_file_is_never_suggested(lab):
     assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == RefuseStart("It is newer.")
 
 
-def test_lab_is_not_given_up_on_the_word_of_a_server_that_may_have_rested():
+def test_lab_is_not_abandoned_based_on_a_possibly_outdated_server():
     """s2 stopped when it lost its vote. If s3 lost its own later, the two voters elsewhere are a majority."""
     decision = decide_up(folder("damaged usable blank", "without s2", "first machine"), UpFlags(3))
     assert decision.new_servers == (("s3", 3),)
@@ -183,7 +183,7 @@ def test_stream_may_be_chosen_only_before_the_servers_have_run():
         (folder("usable blank blank", lab="first machine", log=False), True),
     ],
 )
-def test_start_opens_to_other_machines_only_if_voters_may_be_there(contents, expected):
+def test_start_opens_the_network_only_if_voters_may_be_on_other_machines(contents, expected):
     assert contents.needs_other_machines == expected
 
 

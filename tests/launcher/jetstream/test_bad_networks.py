@@ -103,7 +103,7 @@ class Writers:
         wait_until(have_written, f"writes while {situation}", RECOVERY_SECONDS)
 
 
-def test_writes_and_followers_go_on_while_the_coordinators_nats_server_is_isolated(tmp_path):
+def test_writes_and_replication_continue_while_the_coordinators_nats_server_is_isolated(tmp_path):
     with NatsNetwork(tmp_path) as nats, chat_in(nats.urls) as cluster, client_of(cluster) as client:
         wait_replicated(nats.urls)
         with nats.isolated(nats.node_of_coordinator()):
@@ -168,7 +168,7 @@ def paste_at_once(cluster, count):
     ("bits_per_second", "count"),
     [(3_000_000, 30), pytest.param(250_000, 4, marks=pytest.mark.nightly("CI has a faster link"))],
 )
-def test_slow_link_carries_few_needless_copies(tmp_path, bits_per_second, count):
+def test_slow_link_carries_few_duplicates(tmp_path, bits_per_second, count):
     with Nats(tmp_path) as nats, Link(nats.port) as link, chat_in([link.url]) as cluster:
         link.bits_per_second, link.forwarded_bytes = bits_per_second, 0
         texts = paste_at_once(cluster, count)

@@ -60,7 +60,7 @@ def hide(folder):
     return folder.rename(folder.with_name("hidden"))
 
 
-def test_copy_is_refused_while_the_original_exists_even_if_that_is_stopped(machines, live, copy):
+def test_copy_is_refused_while_the_original_exists_even_if_stopped(machines, live, copy):
     machines.start(live)
     shutil.copytree(live, copy)
     assert [machines.start(copy), machines.start(live)] == ["refused", "starts"]
@@ -72,7 +72,7 @@ def test_renamed_folder_starts_and_its_copies_are_still_refused(machines, live, 
     assert [machines.start(hide(live)), machines.start(copy)] == ["starts", "refused"]
 
 
-def test_older_copy_replaces_a_lost_original_which_is_refused_if_it_turns_up(machines, live, copy):
+def test_older_copy_replaces_a_lost_original_which_is_then_refused(machines, live, copy):
     machines.start(live)
     shutil.copytree(live, copy)
     machines.start(live, crashes=True)
@@ -89,7 +89,7 @@ def test_crashed_folder_starts_in_a_container_with_a_new_host_name(machines, liv
     ("is_copied_while_running", "runs_again", "result"),
     [(False, False, "announces"), (False, True, "refused"), (True, False, "refused")],
 )
-def test_other_machine_takes_over_only_from_the_latest_normal_stop(
+def test_another_machine_takes_over_only_after_the_latest_clean_shutdown(
     machines, live, copy, is_copied_while_running, runs_again, result
 ):
     machines.start(live)
@@ -109,7 +109,7 @@ def test_stream_with_an_unreadable_owner_is_claimed(machines, live, value):
 
 
 @with_nats
-def test_copy_beside_the_live_cluster_is_refused_and_the_advice_makes_it_a_separate_one(tmp_path, live, copy, call):
+def test_copy_of_a_live_cluster_is_refused_with_advice_on_separating_it(tmp_path, live, copy, call):
     with Nats(tmp_path) as nats:
         with chat(live, nats.url, servers=1) as one:
             one.write("real")

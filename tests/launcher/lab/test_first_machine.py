@@ -21,7 +21,7 @@ def following(folder, own_rate=None, say=pytest.fail):
     )
 
 
-def test_server_that_is_called_stores_the_caller_and_moves(tmp_path):
+def test_called_server_stores_the_new_first_machine_and_moves_to_it(tmp_path):
     server, caller = following(tmp_path), replace(FIRST, host="10.0.0.2", generation=(3, "a"))
     server.on_call(b"no description")
     assert server.follow_command().host == ""
@@ -30,7 +30,7 @@ def test_server_that_is_called_stores_the_caller_and_moves(tmp_path):
     assert read_lab_state(tmp_path, "c").first == caller
 
 
-def test_server_that_cannot_store_the_caller_says_so_once_and_moves_only_when_it_can(tmp_path):
+def test_server_that_cannot_store_the_new_first_machine_warns_once_and_waits(tmp_path):
     said, folder = [], tmp_path / "unplugged"
     server, call = following(folder, say=said.append), encode_command(replace(FIRST, host="10.0.0.2", revision=1))
     server.on_call(call)
@@ -47,7 +47,7 @@ def test_server_takes_the_teachers_rate_unless_it_has_its_own(tmp_path, own, rat
 
 
 @pytest.mark.parametrize(("name", "revision"), [("lab-1", 0), ("lab-2", 3)])
-def test_state_of_each_format_opens_but_only_for_its_cluster(name, revision):
+def test_state_file_of_each_format_opens_only_for_its_own_cluster(name, revision):
     assert read_lab_state(FILES / name, "c").first == replace(FIRST, revision=revision)
     assert read_lab_state(FILES / name, "restored") is None
 
@@ -59,7 +59,7 @@ def test_state_of_format_1_keeps_its_seal_and_is_written_in_the_newest_format(tm
     assert read_lab_state(tmp_path, "c") == replace(state, format=FORMAT)
 
 
-def test_damaged_state_is_named(tmp_path):
+def test_damaged_state_file_is_reported(tmp_path):
     (tmp_path / LAB_FILE).write_text("{")
     with pytest.raises(ExplainedError, match=r"lab\.json is damaged"):
         read_lab_state(tmp_path, "c")

@@ -173,7 +173,7 @@ def fill_disk(room, name):
     wait_until(has_halted, "it halts")
 
 
-def test_restart_cures_an_injected_full_disk(room):
+def test_restart_clears_an_injected_full_disk(room):
     def advice_count():
         return room.roles["away-2"].errors().count("type /restart away-2 there")
 
@@ -184,7 +184,7 @@ def test_restart_cures_an_injected_full_disk(room):
     assert room.states()["away-2"] == "running"
 
 
-def test_journal_reports_the_start_by_hand_of_a_server_that_has_halted(room):
+def test_journal_records_a_manual_restart_of_a_halted_server(room):
     """The page would show it as down for ever."""
     fill_disk(room, "away-2")
     room.roles["away-2"].end()

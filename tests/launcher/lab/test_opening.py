@@ -17,7 +17,7 @@ def opened(description):
     return description.opened("127.0.0.1")
 
 
-def test_opening_that_fails_goes_back_and_one_that_works_keeps_a_pause():
+def test_failed_opening_rolls_back_and_a_successful_one_keeps_roles_paused():
     with breaking("threads") as broken:
         cluster = broken.cluster
         broken.write()

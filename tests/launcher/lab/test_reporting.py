@@ -92,7 +92,7 @@ def test_events_recorded_before_the_connection_arrive_in_order(join, listen):
     assert [event.epoch for event in heard.events] == list(range(ROUNDS))
 
 
-def test_server_says_that_it_can_be_controlled_only_after_the_supervisor_was_told(join, listen, monkeypatch):
+def test_server_reports_itself_controllable_only_after_notifying_the_supervisor(join, listen, monkeypatch):
     order = []
     monkeypatch.setattr(Heard, "on_server_changed", lambda _self, _name: time.sleep(0.2) or order.append("known"))
     server, _orders = join()
@@ -105,7 +105,7 @@ def test_server_says_that_it_can_be_controlled_only_after_the_supervisor_was_tol
     assert order == ["known", "said"]
 
 
-def test_reports_without_news_sleep_until_there_is_some(join, listen, monkeypatch):
+def test_reporter_sleeps_until_there_are_new_events(join, listen, monkeypatch):
     monkeypatch.setattr("coreto.net.worker.IDLE_SECONDS", 3600)
     _journal, heard = listen()
     server, _orders = join()

@@ -25,11 +25,11 @@ STATUS = {"voters": ["s1", "s2", "lab-02"], "last": 9, "commit": 9, "coordinator
         pytest.param("s4", "a b", "", id="only server"),
     ],
 )
-def test_removed_server_of_a_lab_rests_unless_it_is_the_last_one(own, voters, resting):
+def test_removed_lab_server_goes_idle_unless_it_is_the_last_one(own, voters, resting):
     assert resting_among(own.split(), SERVERS, voters.split()) == set(resting.split())
 
 
-def test_resting_server_changes_no_other_role():
+def test_idle_server_does_not_affect_other_roles():
     configs = role_configs(OPEN)
     del configs["s2"]
     assert role_configs(replace(OPEN, resting=("s2",))) == configs
@@ -54,7 +54,7 @@ def test_woken_server_runs_until_it_is_removed_again(monkeypatch):
     assert servers.poll(cluster, 2 * POLL_SECONDS, SERVERS.__contains__).resting == ("s3",)
 
 
-def test_page_does_not_repeat_the_log_of_a_resting_server():
+def test_web_interface_does_not_repeat_an_idle_servers_log():
     states = ServerStates(repeats=True)
     for name in SERVERS:
         states.add(LogChanged(role="server", name=name))

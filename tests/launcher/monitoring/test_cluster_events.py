@@ -10,7 +10,7 @@ from coreto.launcher.monitoring.cluster_events import ClusterEvents
 
 
 @pytest.mark.parametrize(("age", "count"), [(-600, 1), (30, 0)], ids=["new", "held up by a pulled cable"])
-def test_missing_voter_is_news_only_if_the_report_is_recent(age, count):
+def test_missing_voter_is_announced_only_if_the_report_is_recent(age, count):
     notices, ring = [], EventRing()
     event = VoterMissing(role="server", name="lab-02", voter="s1", answering=2, voters=3, time=time.time() - age)
     ClusterEvents(ring, nowhere, notices.append).record(event)

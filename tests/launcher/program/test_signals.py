@@ -33,7 +33,7 @@ def test_cluster_stops_normally_after_a_signal_or_a_closed_terminal(number, tmp_
         assert cluster.warnings() == []
 
 
-def test_program_that_ignores_sighup_outlives_its_terminal():
+def test_program_that_ignores_sighup_survives_its_terminal_closing():
     code = (
         "import os, signal; signal.signal(signal.SIGHUP, signal.SIG_IGN); "
         "from coreto.launcher.program.signals import install; install(); "
@@ -43,7 +43,7 @@ def test_program_that_ignores_sighup_outlives_its_terminal():
     assert finished.stdout == "lives\n"
 
 
-def test_command_inside_another_program_leaves_its_handlers_and_streams_alone(call, tmp_path):
+def test_embedded_command_does_not_change_the_hosts_handlers_or_streams(call, tmp_path):
     def state():
         handlers = [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)]
         return handlers, threading.excepthook, sys.unraisablehook, sys.stdin, sys.stdout, sys.stderr
@@ -87,7 +87,7 @@ for step in {steps!r}:
         "signals.interrupt_on_signal, signals.stop_interrupting, interrupt, stop_request.check raises",
     ],
 )
-def test_signal_raises_only_where_the_program_has_asked_for_it(story, capfd):
+def test_signal_raises_only_where_the_program_opted_in(story, capfd):
     expected = story.split(", ")
     assert status_of(STEPS.format(steps=[step.removesuffix(" raises") for step in expected])) == 0
     output = capfd.readouterr()
@@ -167,7 +167,7 @@ program()
     [("pipe", b"", "prepare_input"), ("pipe", b"/help\n", "_read_lines"), ("terminal", b"/plain\r", "_read_lines")],
     ids=["first line", "next line", "after the full prompt"],
 )
-def test_signal_that_interrupts_no_read_stops_the_plain_prompt(opened, typed, reader, tmp_path):
+def test_signal_between_reads_stops_the_plain_prompt(opened, typed, reader, tmp_path):
     ours, its = os.openpty() if opened == "terminal" else reversed(os.pipe())
     os.write(ours, typed)
     up = ["up", "--data", tmp_path, "--servers", "1", "--transport", "inproc", "--user", "ana"]
@@ -183,7 +183,7 @@ def test_signal_that_interrupts_no_read_stops_the_plain_prompt(opened, typed, re
     assert ended.returncode == 0
 
 
-def test_unbuffered_output_is_whole_after_a_suspension_in_the_middle_of_a_write(tmp_path):
+def test_unbuffered_output_is_complete_after_a_suspension_mid_write(tmp_path):
     journal = tmp_path / "journal.jsonl"
     journal.write_bytes(lzma.decompress((FILES / "journal-048bf916.jsonl.xz").read_bytes()))
     export, settings = ("export", "lines", journal), environment() | {"PYTHONUNBUFFERED": "1"}

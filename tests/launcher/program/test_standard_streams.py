@@ -34,7 +34,7 @@ def piped():
         queue.close(waits=True)
 
 
-def test_lines_that_do_not_fit_are_counted_when_the_reader_returns(piped):
+def test_dropped_lines_are_counted_when_the_reader_resumes(piped):
     queue, reader, said = piped
     for line in LINES:
         queue.offer(line)
@@ -59,7 +59,7 @@ def test_data_waits_for_a_slow_reader(piped):
     assert said == []
 
 
-def test_closed_pipe_is_an_error_for_data_and_one_notice_for_events(piped):
+def test_closed_pipe_is_an_error_for_data_and_a_single_notice_for_events(piped):
     queue, reader, said = piped
     reader.close()
     queue.offer(b"one\n")
@@ -69,7 +69,7 @@ def test_closed_pipe_is_an_error_for_data_and_one_notice_for_events(piped):
     assert len(said) == 1
 
 
-def test_prompt_counts_the_lines_that_it_could_not_paint():
+def test_prompt_counts_the_lines_it_could_not_display():
     captured = CapturedOutput()
     captured.write("line\n" * (KEPT_MAX + 7))
     assert captured.take()[0].endswith(": 7.")
@@ -86,7 +86,7 @@ def test_prompt_counts_the_lines_that_it_could_not_paint():
         (["--user", "ana"], Windowed.pause_output),
     ],
 )
-def test_cluster_fails_over_and_stops_without_its_window(tmp_path, context, flags, trouble):
+def test_cluster_fails_over_and_stops_after_losing_its_terminal(tmp_path, context, flags, trouble):
     with Windowed(tmp_path, "up", "--data", tmp_path / "data", "--base-port", free_base_port(), *flags) as up:
         up.sees("in your browser")
         assert not re.search(r"…\d", up.shown), "an event shares the line of `Starting …`"
@@ -102,7 +102,7 @@ def test_cluster_fails_over_and_stops_without_its_window(tmp_path, context, flag
 
 @with_terminal
 @pytest.mark.parametrize("flags", [["--plain"], []])
-def test_prompt_ends_normally_with_its_window(tmp_path, flags):
+def test_prompt_exits_normally_when_its_terminal_closes(tmp_path, flags):
     with Windowed(tmp_path, "up", "--transport", "inproc", "--servers", 1, "--user", "ana", *flags) as up:
         up.sees("You are in geral")
         up.close_window()

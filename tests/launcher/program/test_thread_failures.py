@@ -217,26 +217,26 @@ def lab(tmp_path_factory):
 
 
 @pytest.mark.nightly("starts a cluster for each thread; CI fails those of the proxy and of a child process")
-def test_every_thread_of_an_open_cluster(tmp_path, context):
+def test_thread_crash_in_an_open_cluster_is_handled(tmp_path, context):
     outlived = fail_each_thread(lambda folder: Up(folder, context, "--bots", 1, *OPEN), tmp_path)
     assert all(outlived[f"coreto-{name}"] for name in ("s1", "broker", "proxy", "reference", "journal", "page"))
     assert not outlived["coreto-keys"]
 
 
 @pytest.mark.parametrize(("flags", "prefix"), [((), "coreto-proxy"), (("--processes",), "coreto-child-s")])
-def test_threads_that_only_other_kinds_of_cluster_have(tmp_path, context, flags, prefix):
+def test_thread_crash_in_other_kinds_of_cluster_is_handled(tmp_path, context, flags, prefix):
     outlived = fail_each_thread(lambda folder: Up(folder, context, *flags), tmp_path, lambda name: prefix in name)
     assert set(outlived.values()) == {True}
 
 
 @pytest.mark.nightly("starts a server for each thread; CI fails a few threads of a cluster")
-def test_every_thread_of_a_joined_server(tmp_path, context, lab):
+def test_thread_crash_in_a_joined_server_is_handled(tmp_path, context, lab):
     outlived = fail_each_thread(lambda folder: Joined(folder, context, lab), tmp_path)
     assert {"MainThread", "coreto-away", "coreto-away-reporting"} <= outlived.keys()
 
 
 @pytest.mark.nightly("starts a chat for each thread; CI fails a few threads of a cluster")
-def test_every_thread_of_both_prompts_of_a_chat(tmp_path, lab):
+def test_thread_crash_in_either_chat_prompt_is_handled(tmp_path, lab):
     full = fail_each_thread(lambda folder: Chat(folder, lab), tmp_path)
     plain = fail_each_thread(lambda folder: Chat(folder, lab, "--plain"), tmp_path, lambda name: name not in full)
     assert {"MainThread", "coreto-inbox", "coreto-stdout", "prompt-chat_0"} <= full.keys()

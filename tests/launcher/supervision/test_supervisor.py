@@ -82,7 +82,7 @@ def states(supervisor):
     return {name: role.state for name, role in supervisor.runner.roles.items()}
 
 
-def test_same_description_restarts_nothing():
+def test_unchanged_configuration_restarts_nothing():
     supervisor = started(OPEN)
     supervisor.apply(OPEN)
     assert supervisor.runner.begun == []
@@ -103,7 +103,7 @@ def test_servers_expect_a_higher_rank_only_if_it_starts_with_them():
 
 
 @pytest.mark.parametrize("fault", [Kill, Pause])
-def test_at_the_opening_nobody_expects_a_server_that_cannot_answer(fault):
+def test_opening_does_not_wait_for_a_server_that_cannot_answer(fault):
     supervisor = started(CLOSED)
     supervisor.injector.handle(fault("s3"))
     supervisor.apply(OPEN)
@@ -128,7 +128,7 @@ def test_opening_leaves_a_killed_role_down_and_a_paused_role_paused():
     assert supervisor.runner.roles["s2"].config.key == OPEN.key
 
 
-def test_new_address_is_a_command_to_the_running_servers():
+def test_new_address_is_sent_to_running_servers_as_a_command():
     supervisor = started(OPEN)
     supervisor.apply(OPEN.moved("10.0.0.2"))
     assert supervisor.runner.begun == []
@@ -136,7 +136,7 @@ def test_new_address_is_a_command_to_the_running_servers():
 
 
 @pytest.mark.parametrize("failing", ["reference", "broker", "s2"])
-def test_former_description_runs_again_after_a_role_failed_to_open(failing):
+def test_previous_configuration_is_restored_if_a_role_fails_to_open(failing):
     supervisor = started(CLOSED)
     supervisor.runner.refuses = lambda config: config.name == failing and config.key is not None
     with pytest.raises(StartError):

@@ -59,7 +59,7 @@ def test_pause_ends_when_somebody_else_continues_the_process():
         assert [role.name for role in control.in_force().roles if role.state == "paused"] == ["proxy"]
 
 
-def test_paused_role_ends_by_itself_when_it_is_stopped_and_is_not_killed(monkeypatch):
+def test_paused_role_exits_cleanly_on_stop_without_being_killed(monkeypatch):
     def ignore(*_arguments):
         pass
 

@@ -23,7 +23,7 @@ def test_login_route_succeeds_without_the_unread_counts():
 
 
 @pytest.mark.parametrize(("chance", "pauses"), [(0, [1000, 2000, 4000]), (1, [3000, 6000, 12000])])
-def test_phone_backs_off_and_opens_its_channel_once_the_servers_have_time(chance, pauses):
+def test_phone_backs_off_and_opens_its_channel_once_the_servers_are_less_busy(chance, pauses):
     assert phone("login", chance) == {"failure": {}, "pauses": pauses, "place": "sala"}
 
 
@@ -35,7 +35,7 @@ def test_phone_backs_off_and_opens_its_channel_once_the_servers_have_time(chance
         ({"hello": {"right": "chat", "show": 0}}, ["chat/history"]),
     ],
 )
-def test_news_for_a_hundred_phones_is_followed_up_at_a_random_time(line, paths):
+def test_hundred_phones_fetch_updates_at_random_times(line, paths):
     assert phone("news", 0.7, line) == {"paths": paths, "pause": 7000}
 
 
@@ -56,7 +56,7 @@ def test_copies_of_a_message_back_off_with_jitter_but_stay_under_three_seconds(c
 
 
 @pytest.mark.parametrize("answered", [0, -1], ids=["slow server", "end of an outage"])
-def test_first_attempt_and_the_latest_copy_stay_open_and_either_may_answer(answered):
+def test_first_attempt_and_latest_retry_stay_open_and_either_may_answer(answered):
     silence = phone("silence", 0.5, answered)
     assert silence["open"] == [True, False, False, False, True]
     assert (silence["answer"], silence["leftOpen"]) == ({"index": 7}, 0)

@@ -34,7 +34,7 @@ def window(browser, room):
         yield open_window
 
 
-def test_class_chats_through_faults_and_every_window_ends_with_the_log(browser):
+def test_every_window_matches_the_log_after_chatting_through_faults(browser):
     with taught_cluster() as (cluster, _phones), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         prof.page.click("[data-tab=chat]")
@@ -189,7 +189,7 @@ def _survive_faults(cluster, prof, ana, bia):
 
 
 @pytest.mark.nightly("writes and scrolls through several pages of messages")
-def test_scrolling_back_reaches_the_first_message_and_keeps_only_a_stretch(room, window):
+def test_scrolling_back_reaches_the_first_message_and_keeps_a_bounded_window(room, window):
     cluster, phones = room
     with Client(cluster.broker) as client:
         client.login("davi")
@@ -224,7 +224,7 @@ def test_scrolling_back_reaches_the_first_message_and_keeps_only_a_stretch(room,
     expect(caio.message("n123")).to_be_in_viewport()
 
 
-def test_text_in_a_duplicated_tab_goes_where_its_own_heading_says(room, window):
+def test_duplicated_tab_sends_text_to_the_conversation_in_its_heading(room, window):
     cluster, phones = room
     cluster.run("/login prof")
     one = window(phones).enter("eva")
@@ -299,7 +299,7 @@ def test_direct_message_that_is_refused_and_sent_again_stays_in_the_list(room, w
     olga.page.wait_for_function("coreto.talk.conversations.all.get('@noel')?.joined")
 
 
-def test_phone_keeps_a_draft_folds_a_long_message_has_few_tab_stops_and_goes_back_to_the_list(room, window):
+def test_phone_keeps_drafts_folds_long_messages_limits_tab_stops_and_returns_to_the_list(room, window):
     page = (rui := window(room[1]).enter("rui souza")).page
     rui.type("/join longas")
     rui.is_in("# longas")
@@ -324,7 +324,7 @@ def test_phone_keeps_a_draft_folds_a_long_message_has_few_tab_stops_and_goes_bac
 
 
 @pytest.mark.nightly("waits until the page gives its stream up")
-def test_phone_whose_stream_falls_silent_stops_saying_healthy_and_recovers(room, window):
+def test_phone_with_a_silent_stream_stops_showing_healthy_and_recovers(room, window):
     lose_network = """const real = fetch;
         globalThis.fetch = async (path, options) => {
             if (path === "live" && globalThis.isLost) throw new TypeError("no network");
@@ -340,7 +340,7 @@ def test_phone_whose_stream_falls_silent_stops_saying_healthy_and_recovers(room,
     expect(page.locator(".pill")).to_have_text("Healthy")
 
 
-def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(room, window):
+def test_hostile_text_is_escaped_and_command_output_stays_outside_the_conversation(room, window):
     phone = window(room[1], before=NO_STORAGE).enter("<b>__proto__")
     phone.say(HOSTILE)
     said = phone.message(HOSTILE)
@@ -363,7 +363,7 @@ def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(ro
     expect(phone.page.locator(".chat-entrance")).to_be_visible()  # the key stayed in the address
 
 
-def test_teacher_in_a_low_window_reaches_the_input_and_gets_tables(room, window):
+def test_teacher_in_a_short_window_can_reach_the_input_and_see_tables(room, window):
     prof = window(room[0].address, LOW, before=NO_STORAGE)
     prof.page.click(".tab-menu > button")
     prof.page.click("[data-tab=chat]")

@@ -18,7 +18,7 @@ def room():
         yield made
 
 
-def test_paste_has_one_destination_and_code_stays_text(browser, room):
+def test_paste_goes_to_one_destination_and_code_is_sent_as_text(browser, room):
     cluster, _phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         client.login("rui")
@@ -78,7 +78,7 @@ def test_logout_clears_private_text_in_every_tab(browser, room):
             assert "secret" not in tab.evaluate("JSON.stringify([localStorage, sessionStorage])") + tab.content()
 
 
-def test_slips_do_not_publish_private_text(browser, room):
+def test_typos_do_not_publish_private_text(browser, room):
     cluster, phones = room
     with windows(browser) as window, Client(cluster.broker) as client:
         client.login("eva")
@@ -116,7 +116,7 @@ def test_slips_do_not_publish_private_text(browser, room):
         assert "secret" not in str(client.history(channel="geral"))
 
 
-def test_switching_names_removes_the_code_after_a_yes(browser, room):
+def test_switching_names_removes_the_code_after_confirmation(browser, room):
     _cluster, phones = room
     with windows(browser) as window:
         bia = window(phones).enter("bia")
@@ -158,7 +158,7 @@ def test_text_does_not_overtake_a_join_on_a_slow_network(browser, room):
         assert rui.texts() == ["only for eva", "hello"]
 
 
-def test_phone_types_new_lines_and_confirming_a_word_sends_nothing(browser, room):
+def test_phone_can_type_newlines_and_accepting_a_suggestion_does_not_send(browser, room):
     with windows(browser) as window:
         tim = window(room[1]).enter("tim")
         editor = tim.page.locator(EDITOR)

@@ -24,7 +24,7 @@ def test_random_user_with_a_fixed_seed_breaks_no_rule(kind, seed, browser):
 
 
 @pytest.mark.parametrize(("kind", "steps"), PAST_FAILURES)
-def test_steps_that_once_failed_break_no_rule(kind, steps, browser):
+def test_past_failing_steps_break_no_rule(kind, steps, browser):
     assert failure_report(kind, steps.split("; "), browser, shrinks=False) == ""
 
 

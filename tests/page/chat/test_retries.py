@@ -40,7 +40,7 @@ def web_chat():
     routes.close()
 
 
-def test_copies_during_and_after_a_slow_write_get_its_answer_and_reach_no_server(web_chat):
+def test_retries_of_a_slow_write_share_its_answer_without_reaching_a_server(web_chat):
     async def send_copies():
         copies = [asyncio.create_task(web_chat.send("oi", "1")) for _ in range(3 * PENDING_MAX)]
         await asyncio.sleep(0)

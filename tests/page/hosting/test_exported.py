@@ -37,7 +37,7 @@ def test_page_has_a_title_and_chapters_and_opens_at_the_first_fault(browser, tmp
         assert "of epoch 2" in pictures[1]
 
 
-def test_journal_with_a_violation_opens_there(browser, tmp_path, journal):
+def test_journal_with_a_violation_opens_at_the_violation(browser, tmp_path, journal):
     broken = Violated(role="monitor", rule="simulated", names=("I4",), message="s2 lacks 3", time=journal[-1].time)
     with tab(browser, exported([*journal, broken], tmp_path)) as page:
         expect(page.locator("[data-tab][aria-current]")).to_have_text("Log")
@@ -55,14 +55,14 @@ def test_journal_of_an_earlier_version_has_a_log_and_an_election(browser, tmp_pa
         assert shown["rows"]["s2"][str(shown["commit"])] == 2
 
 
-def test_journal_of_a_check_opens_with_its_lanes(browser, tmp_path):
+def test_checker_journal_opens_with_its_lanes(browser, tmp_path):
     with tab(browser, exported([sent("client", "broker", "login", "m1", 0.0)], tmp_path)) as page:
         expect(page.locator("h1")).to_have_text("This recording has messages, but no cluster.")
         expect(page.locator(".paper img")).to_be_visible()
 
 
 @pytest.mark.parametrize("text", [HTML, "constructor"])
-def test_text_of_a_hostile_journal_stays_text_in_every_lens(browser, tmp_path, text):
+def test_hostile_journal_text_is_escaped_in_every_tab(browser, tmp_path, text):
     with tab(browser, exported([event for event in hostile(text) if event.time < 1e15], tmp_path)) as page:
         page.on("dialog", lambda dialog: pytest.fail(dialog.message))
         go_to_end(page)
@@ -86,7 +86,7 @@ def check_readable(page, key):
 
 
 @pytest.mark.nightly("a further number of servers; the gallery has three and five")
-def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, tmp_path):
+def test_nine_server_layout_cuts_off_no_text_on_a_projector_or_phone(browser, tmp_path):
     events = scripted(9, CHAT_SCRIPT, "clock s1 5", "run 6", "crash s9", "run 4")[0]
     with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
         for viewport, key in product((PROJECTOR, PHONE), "odec"):
@@ -101,7 +101,7 @@ def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, t
     [(PROJECTOR, "light", "en"), (PHONE, "dark", "pt-BR")],
     ids=["projector", "phone"],
 )
-def test_every_lens_is_accessible(browser, tmp_path, journal, viewport, colours, locale):
+def test_every_tab_is_accessible(browser, tmp_path, journal, viewport, colours, locale):
     with tab(browser, exported(journal, tmp_path), viewport=viewport, color_scheme=colours, locale=locale) as page:
         for key in LENS_KEYS:
             go_to_end(page)
@@ -110,7 +110,7 @@ def test_every_lens_is_accessible(browser, tmp_path, journal, viewport, colours,
 
 
 @pytest.mark.parametrize("viewport", [PHONE, {"width": 911, "height": 433}], ids=["phone", "zoomed"])
-def test_every_lens_is_readable_where_the_page_scrolls(browser, tmp_path, journal, viewport):
+def test_every_tab_is_readable_when_the_page_scrolls(browser, tmp_path, journal, viewport):
     """The gallery measures the screens of projectors."""
     with tab(browser, exported(journal, tmp_path), viewport=viewport, locale="pt-BR") as page:
         for key in LENS_KEYS:

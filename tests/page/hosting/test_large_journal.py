@@ -28,7 +28,7 @@ def padded(path, end=b""):
     return path
 
 
-def test_only_a_large_journal_has_a_beginning(tmp_path):
+def test_only_a_large_journal_is_loaded_with_a_preview(tmp_path):
     path = padded(tmp_path / "run.jsonl")
     assert read_beginning(path) == tapped()[:-3]
     for other in (path.read_bytes()[:9000], b"\xd4\xc3\xb2\xa1" * file.LARGE_BYTES):
@@ -36,7 +36,7 @@ def test_only_a_large_journal_has_a_beginning(tmp_path):
         assert read_beginning(path) == []
 
 
-def test_open_page_changes_from_the_beginning_to_the_whole_journal(browser):
+def test_page_switches_from_the_preview_to_the_whole_journal(browser):
     server, address = serve_recording(tapped()[:-3], LOOPBACK, 0, "beginning")
     try:
         with tab(browser, address) as page:
@@ -48,7 +48,7 @@ def test_open_page_changes_from_the_beginning_to_the_whole_journal(browser):
         server.stop()
 
 
-def test_open_gives_its_address_first_and_then_reports_a_broken_end(browser, tmp_path):
+def test_open_prints_its_address_before_reporting_a_truncated_journal(browser, tmp_path):
     with start("open", padded(tmp_path / "run.jsonl", b'{"event":'), "--no-browser", "--lang", "en") as program:
         try:
             address = program.stderr.readline().split()[-1]

@@ -133,7 +133,7 @@ def test_first_browser_gets_the_events_since_the_start_even_after_a_crash_of_the
     assert {"broker_opened", "role_changed"} <= names()
 
 
-def test_port_of_the_page_accepts_before_the_cluster_runs_and_is_freed_if_that_fails():
+def test_web_port_accepts_connections_early_and_is_freed_if_startup_fails():
     base = free_base_port()
     with closing(LivePage()) as page:
         page.take_usual_port(Addresses("tcp", "127.0.0.1", base))

@@ -24,7 +24,7 @@ def take_alone(browser, name, **how):
         assert learner.problems == []
 
 
-def test_one_lesson_is_taken_to_its_end(browser):
+def test_lesson_can_be_completed(browser):
     take_alone(browser, "request-reply", by_keyboard=False)
 
 
@@ -41,7 +41,7 @@ def test_lesson_and_its_challenge_can_be_finished_by_keyboard(name, browser):
 
 
 @pytest.mark.nightly("a further way into a lesson, on a cluster of its own")
-def test_first_screen_leads_to_lesson_1_and_later_to_the_card_where_the_learner_stopped(browser):
+def test_start_screen_opens_lesson_1_and_later_resumes_at_the_last_card(browser):
     first, second = LESSONS["first-chat"], LESSONS["failover"]
     with shown_cluster() as cluster, windows(browser) as window:
         learner = LoneLearner(window(cluster.address, PROJECTOR), by_keyboard=False)

@@ -17,7 +17,7 @@ from tests.support.students import noisy_class
 pytestmark = pytest.mark.timeout(600)
 
 
-def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_of_the_journal():
+def test_every_card_picture_and_claim_has_a_check():
     run = Run(SimpleNamespace(voters=["s1", "s2", "s3"], learners=[], journal=None))
     cards = {(name, number): card for name, lesson in LESSONS.items() for number, card in enumerate(lesson.cards)}
     assert {place for place, card in cards.items() if card.lens != "learn"} <= set(run.pictures()) <= set(cards)
@@ -33,7 +33,7 @@ def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, b
 
 
 @pytest.mark.nightly("a variant of one card, on a cluster of its own")
-def test_chat_by_clock_shows_an_overtaken_message_after_a_page_of_others_with_the_wrong_time(browser):
+def test_clock_ordered_chat_shows_an_overtaken_message_after_a_page_of_skewed_ones(browser):
     with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
         client.login("ana")
         client.create_channel("geral")
@@ -52,7 +52,7 @@ def test_chat_by_clock_shows_an_overtaken_message_after_a_page_of_others_with_th
         expect(page.locator(".chat-said .chat-text").last).to_have_text("on time")
 
 
-def test_page_has_the_path_of_the_terminal_and_a_lesson_ends_while_its_last_request_is_unanswered(browser):
+def test_web_learning_path_matches_the_terminal_and_a_lesson_ends_with_a_request_pending(browser):
     with taught_cluster() as (cluster, _address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         page = prof.page

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.processes
 PAGES = documents()
 
 
-def test_cards_do_the_same_in_both_languages_and_have_the_printed_sheet():
+def test_cards_match_in_both_languages_and_the_printed_sheet():
     def deeds(c):
         action = [line if line.startswith("/") else "a message" for line in c.action]
         return len(c.choices), c.answer, action, c.lens, c.shown, c.moves, c.script, c.facts, c.before, len(c.steps)
@@ -35,13 +35,13 @@ def test_cards_do_the_same_in_both_languages_and_have_the_printed_sheet():
     assert len(shape("en")) == 10
 
 
-def test_everything_that_a_plan_names_to_go_on_with_stands_under_its_lesson():
+def test_every_follow_up_in_a_plan_is_listed_under_its_lesson():
     parts = {step.name: step.part for step in steps("en")}
     for lesson in lessons(PAGES, "en"):
         assert [parts.get(name) for name in lesson.further] == [lesson.title] * len(lesson.further)
 
 
-def test_one_computer_cannot_fill_the_vote_and_several_cannot_lock_a_phone_out():
+def test_one_computer_cannot_stuff_the_vote_and_several_cannot_lock_a_phone_out():
     cast = Votes()
     assert sum(cast.cast(f"0 {number}", "10.0.0.0", 0) for number in range(VOTERS_MAX)) == ADDRESS_VOTERS_MAX
     for address in range(1, 8):
@@ -112,7 +112,7 @@ def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has
         site.server.stop()
 
 
-def test_each_lesson_has_terms_whose_code_the_page_serves_and_no_other_file(tmp_path):
+def test_lesson_terms_link_to_served_code_and_no_other_file_is_served(tmp_path):
     site = Site(parts=[Classroom(tmp_path)])
     try:
         for lesson in (*lessons(PAGES, "en"), *lessons(PAGES, "pt")):

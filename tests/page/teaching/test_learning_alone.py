@@ -24,7 +24,7 @@ def test_our_lesson_explains_every_wrong_choice_and_ends_with_summary_challenge_
     assert max(map(len, lines)) <= 105, "the code fits a screen of 1280 x 720"
 
 
-def test_english_cards_write_other_messages_than_portuguese_ones():
+def test_english_and_portuguese_cards_send_different_messages():
     en, pt = (
         {line for lesson in ours for card in (*lesson.cards, lesson.challenge) for line in card.action}
         for ours in OURS.values()
@@ -41,7 +41,7 @@ def test_english_cards_write_other_messages_than_portuguese_ones():
         ("<!-- lesson format 2 -->\n", "", "**Why not B?** Because.", 3),
     ],
 )
-def test_file_that_was_written_for_a_newer_format_names_the_line_that_it_lacks(first_line, before, after, needed):
+def test_file_for_a_newer_format_reports_the_missing_format_line(first_line, before, after, needed):
     ((_line, warning),) = read_plan("a.md", first_line + CARD.format(before, after)).warnings
     assert f"<!-- lesson format {needed} -->" in warning
     assert read_plan("a.md", f"<!-- lesson format {needed} -->\n{CARD.format(before, after)}").warnings == ()
@@ -57,7 +57,7 @@ def test_file_that_was_written_for_a_newer_format_names_the_line_that_it_lacks(f
         ("# What you learned\n\n- Much.", "needs a heading with `## `"),
     ],
 )
-def test_mistake_in_the_texts_for_somebody_alone_is_named(after, reason):
+def test_error_in_self_study_texts_is_reported(after, reason):
     with pytest.raises(UnreadableError, match=reason):
         read_plan("a.md", "<!-- lesson format 3 -->\n" + CARD.format("", after))
 
@@ -119,7 +119,7 @@ Conta. [`has_quorum`](../../../app/coreto/core/consensus/tenure.py)
         (".py)", ".py)."),
     ],
 )
-def test_texts_for_somebody_alone_are_read_as_people_type_them(written, typed):
+def test_self_study_texts_tolerate_common_formatting(written, typed):
     assert written in ENDING
     lesson = read_plan("a.md", ENDING.replace(written, typed)).lesson
     assert (lesson.cards[0].why, lesson.cards[0].reasons) == ("Porque sim.", ("", "É outra.", "É outra."))
@@ -127,7 +127,7 @@ def test_texts_for_somebody_alone_are_read_as_people_type_them(written, typed):
     assert (lesson.code.name, lesson.terms[0].name) == ("has_quorum", "quórum")
 
 
-def test_challenge_in_a_file_without_its_format_names_the_line_that_it_lacks():
+def test_challenge_without_a_format_reports_the_missing_format_line():
     with pytest.raises(UnreadableError, match="to use a challenge, the first line must be `<!-- lesson format 3 -->`"):
         read_plan("a.md", ENDING.partition("\n")[2])
 

@@ -48,7 +48,7 @@ def as_notepad_saves(text):
 
 
 @pytest.mark.nightly("a second lesson in the browser; CI takes a shipped one, and reads own lessons")
-def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_table(browser):
+def test_notepad_lesson_runs_with_two_phones_and_exports_its_votes_as_a_table(browser):
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof = window(cluster.address, PROJECTOR)
         ana, nameless = window(address).enter("ana"), window(address)
@@ -146,7 +146,7 @@ def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_o
 
 
 @pytest.mark.nightly("a further lesson of a teacher, on a cluster of its own")
-def test_another_try_turns_the_clocks_back(browser):
+def test_retrying_a_card_resets_the_clocks(browser):
     plan = "<!-- lesson format 2 -->\n# T\n### Jump\n```\n> /skew {servers} -9s\n```\n"
     plan += "```check\nstored\n```\n**Clocks.** So."
     are_ahead = (

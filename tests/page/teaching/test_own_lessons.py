@@ -49,7 +49,7 @@ def test_example_of_the_manual_is_a_lesson(tmp_path, language):
 
 
 @pytest.mark.parametrize("path", [path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path)])
-def test_each_of_our_plans_is_a_valid_own_lesson(tmp_path, path):
+def test_every_built_in_plan_is_a_valid_custom_lesson(tmp_path, path):
     assert read(tmp_path, PAGES[path]) == read_plan("aula.md", PAGES[path].decode()).lesson
 
 
@@ -73,7 +73,7 @@ SAVED = {
 
 
 @pytest.mark.parametrize("how", SAVED)
-def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
+def test_file_saved_by_common_editors_parses_like_a_clean_one(tmp_path, how):
     assert read(tmp_path, SAVED[how]) == read_plan("aula.md", PLAN).lesson
 
 
@@ -118,7 +118,7 @@ def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
         ("```\n> /restart {down}", "```script\nfigure-8 7", 28, "has 6 chapters"),
     ],
 )
-def test_mistake_is_named_with_its_file_and_line(tmp_path, old, new, line, cause):
+def test_error_is_reported_with_its_file_and_line(tmp_path, old, new, line, cause):
     assert old in PLAN
     with pytest.raises(LessonError, match=rf"^aula\.md, line {line}: .*{re.escape(cause)}"):
         read(tmp_path, PLAN.replace(old, new))
@@ -134,12 +134,12 @@ def test_mistake_is_named_with_its_file_and_line(tmp_path, old, new, line, cause
     ],
     ids=["empty", "word", "large", "damaged"],
 )
-def test_file_that_is_no_lesson_is_refused_with_its_cause(tmp_path, content, cause):
+def test_non_lesson_file_is_refused_with_a_reason(tmp_path, content, cause):
     with pytest.raises(LessonError, match=cause):
         read(tmp_path, content)
 
 
-def test_folder_lists_good_lessons_beside_the_mistakes_and_a_bad_upload_replaces_nothing(tmp_path, monkeypatch):
+def test_folder_lists_valid_lessons_and_errors_and_a_bad_upload_replaces_nothing(tmp_path, monkeypatch):
     own = OwnLessons(tmp_path / "lessons")
     assert own.read() == ([], [])
     names = [own.add(name, PLAN.encode()) for name in ("aula10.md.txt", "../../aula2.md", "aula2.MD")]
@@ -156,7 +156,7 @@ def test_folder_lists_good_lessons_beside_the_mistakes_and_a_bad_upload_replaces
         own.add("more.md", PLAN.encode())
 
 
-def test_learn_prints_the_cards_of_a_file_or_its_mistake(tmp_path):
+def test_learn_prints_a_files_cards_or_its_error(tmp_path):
     (file := tmp_path / "aula.md").write_text(PLAN.replace("Sim", "Sim\x1b[2J"), "utf-8")
     shown = run("learn", file, "--lang", "en").stdout
     assert "✓ A: Sim" in shown
@@ -196,22 +196,22 @@ def with_line(line):
         ("/partition {coordinator} | {voters}", "in both groups"),
     ],
 )
-def test_line_that_the_cluster_would_refuse_is_named_before_the_start(line, cause):
+def test_line_that_the_cluster_would_refuse_is_reported_before_the_start(line, cause):
     (found,) = obstacles(with_line(line), USUAL_PROGRAMS, 3)
     assert re.match(f"line 12: .*{cause}", found)
 
 
 @pytest.mark.parametrize("line", ["/kill lab-02", "/kill coordinator", "/restart all", "/drop clients broker 5%"])
-def test_line_that_the_cluster_accepts_is_no_obstacle(line):
+def test_line_that_the_cluster_accepts_does_not_block_the_start(line):
     assert obstacles(with_line(line), (*USUAL_PROGRAMS, "lab-02"), 3) == []
 
 
-def test_roles_in_a_file_without_a_format_get_the_missing_line_as_advice():
+def test_roles_without_a_format_line_suggest_adding_it():
     plan = read_plan("aula.md", PLAN.partition("\n")[2])
     assert "lesson format 2" in obstacles(plan, USUAL_PROGRAMS, 3)[0]
 
 
-def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
+def test_built_in_lessons_work_with_any_three_voters_or_with_one_if_fault_free():
     ours = plans(PAGES, "en")
     assert [obstacles(plan, ("a", "b", "c", "broker", "proxy"), 3) for plan in ours] == [[]] * 10
     alone = [plan.lesson.name for plan in ours if not obstacles(plan, ("a", "broker", "proxy"), 1)]
@@ -229,7 +229,7 @@ def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
         ("{#voters}: {voters}, `{code}`", ["3: s1, s2 and s3, `{code}`"]),
     ],
 )
-def test_roles_in_an_action_become_names(line, typed):
+def test_roles_in_an_action_resolve_to_server_names(line, typed):
     card = with_line(line).lesson.cards[0]
     assert list(card_with_names(card, DEFAULT_SERVERS_BY_ROLE).action[:-1]) == typed
     assert vacant_roles(card, DEFAULT_SERVERS_BY_ROLE) == []

@@ -83,7 +83,7 @@ def test_every_question_shows_all_its_choices_and_no_red_verdict(browser, tmp_pa
             expect(page.locator(".health.bad")).to_be_visible(visible=not prepares_question)
 
 
-def test_links_beside_a_lesson_do_not_cut_its_title(browser):
+def test_links_beside_a_lesson_do_not_truncate_its_title(browser):
     lessons = shipped_lessons("pt")
     offers = [{"name": lesson.name, "title": "", "lesson": lesson.name} for lesson in lessons]
     answer = msgspec.json.encode({"pt": lessons, "puzzles": offers * 2, "exercises": offers}).decode()

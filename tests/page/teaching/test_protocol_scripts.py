@@ -90,12 +90,12 @@ def test_figure_8_ends_with_what_was_lost_and_why():
     assert "legal" not in without
 
 
-def test_text_of_a_lesson_is_left_out_after_a_move_of_the_player():
+def test_lesson_text_is_omitted_after_a_player_move():
     assert ask(NEXT, NEXT)["story"]
     assert ask(NEXT, NEXT, "crash s1")["story"] == ""
     assert not any(step["story"] for step in ask(NEXT, NEXT, "tick 0.01", NEXT, NEXT, NEXT)["steps"][2:])
 
 
-def test_text_for_the_run_with_the_rule_is_left_out_where_the_run_without_it_differs():
+def test_lesson_text_is_omitted_where_removing_the_rule_changes_the_run():
     assert ask(NEXT, lacks_rule=True)["story"] == ask(NEXT)["story"] != ""
     assert ask(END, lacks_rule=True)["story"] == ""

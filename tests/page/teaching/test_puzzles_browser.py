@@ -48,7 +48,7 @@ def test_each_puzzle_is_solved_by_mouse_and_by_keys_and_is_remembered(browser, s
 
 
 @pytest.mark.nightly("a second game; CI makes moves in a puzzle, and reloads a socket challenge")
-def test_game_survives_undo_a_reload_and_another_language_and_the_solution_plays_itself(browser, shown):
+def test_game_survives_undo_reload_and_language_change_and_can_replay_the_solution(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address) as page:
         open_puzzle(page, puzzle.name)
@@ -68,7 +68,7 @@ def test_game_survives_undo_a_reload_and_another_language_and_the_solution_plays
         assert accessibility_problems(page) == []
 
 
-def test_key_is_drawn_at_once_while_news_of_the_cluster_waits_for_a_frame(browser, shown):
+def test_key_press_renders_immediately_while_cluster_updates_wait_for_a_frame(browser, shown):
     with tab(browser, shown.address) as page:
         open_puzzle(page, "pizza-twice")
         make_moves(page, ["crash s1"])
@@ -79,7 +79,7 @@ def test_key_is_drawn_at_once_while_news_of_the_cluster_waits_for_a_frame(browse
 
 
 @pytest.mark.nightly("a further puzzle, on a further screen")
-def test_win_is_in_view_on_a_phone_and_the_message_survives_the_rest_of_the_game_with_the_rule(browser, shown):
+def test_win_is_visible_on_a_phone_and_the_message_survives_with_the_rule_on(browser, shown):
     puzzle = puzzles()["pizza-twice"]
     with tab(browser, shown.address, reduced_motion="reduce") as page:
         open_puzzle(page, puzzle.name)
@@ -95,7 +95,7 @@ def test_win_is_in_view_on_a_phone_and_the_message_survives_the_rest_of_the_game
         expect(page.locator("[data-place=s1] .posted")).to_have_text(["pizza"])
 
 
-def test_puzzle_stands_beside_its_lesson_and_back_closes_it_and_then_shows_the_earlier_tab(browser, shown):
+def test_puzzle_opens_beside_its_lesson_and_back_returns_to_the_previous_tab(browser, shown):
     with tab(browser, shown.address) as page:
         page.click("[data-tab=learn]")
         page.click("[data-lesson] [data-offer=lamport]")

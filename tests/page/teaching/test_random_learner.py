@@ -46,7 +46,7 @@ def test_random_learner_meets_no_problem(browser, cluster):
     assert problems == [], moves
 
 
-def test_address_opens_a_lesson_and_a_challenge_counts_what_a_terminal_did(browser, cluster):
+def test_url_opens_a_lesson_and_a_challenge_counts_terminal_actions(browser, cluster):
     (cluster.folder / "lessons").mkdir(exist_ok=True)
     (cluster.folder / "lessons/refusal.md").write_text(REFUSAL, "utf-8")
     with windows(browser) as window, Client(cluster.broker) as terminal:

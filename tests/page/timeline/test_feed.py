@@ -83,7 +83,7 @@ def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first
     assert min(numbers(feed.read())) == 150
 
 
-def test_new_browser_gets_every_old_finding_and_guess_of_a_tap_that_still_holds(monkeypatch):
+def test_new_browser_gets_all_tap_findings_and_guesses_that_still_hold(monkeypatch):
     monkeypatch.setattr("coreto.page.timeline.feed.BLOCKS_MAX", 1)
     tap = {"role": "tap", "lane": "tap"}
     findings = [Found(**tap, finding="unresolved", key=key, fields={"host": key, "wanted": "x"}) for key in "abc"]
@@ -137,7 +137,7 @@ def test_old_messages_are_not_kept_if_their_folder_is_missing(tmp_path):
     assert list(past.read(0, BEGUN + 100)) == []
 
 
-def test_check_that_an_event_has_outdated_reaches_no_browser():
+def test_outdated_health_check_is_not_sent_to_browsers():
     feed, measurement = Feed(), measurement_of(ClusterState(), 1.0)
     reader = feed.read()
     position = feed.position

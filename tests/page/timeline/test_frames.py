@@ -138,7 +138,7 @@ def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_
     assert frames.frame([], 10.0 + REPEAT_SECONDS).reports == [listed, latest]
 
 
-def test_frames_do_not_tell_who_writes_privately_to_whom():
+def test_frames_do_not_reveal_direct_message_participants():
     frames = frames_of_journal(scripted(3, CHAT_SCRIPT)[0])
     entries = [
         entry for frame in frames for one in frame.reports if isinstance(one, LogChanged) for entry in one.entries

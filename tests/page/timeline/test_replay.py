@@ -58,7 +58,7 @@ def test_journal_too_long_for_a_browser_keeps_state_events_and_timers_and_says_s
     assert (len(earlier), said) == (2 + 63, "")
 
 
-def test_busy_server_of_an_older_journal_has_few_logs_in_a_frame_and_the_last_is_whole():
+def test_old_journal_frames_limit_log_reports_and_keep_the_last_one_complete():
     events = [
         Applied(role="server", lane="s1", name="s1", first=n, entries=(AppliedEntry(0, n, "publish"),), time=n / 1e4)
         for n in range(1, 101)

@@ -43,7 +43,7 @@ def deciding(out):
     assert (command.returncode, "Traceback" in rest) == (1, False)
 
 
-def test_teacher_decides_overrules_and_takes_back_and_a_second_run_keeps_it(browser, tmp_path):
+def test_teacher_decisions_can_be_made_overruled_and_undone_and_survive_a_rerun(browser, tmp_path):
     out = saved(tmp_path / "out", [*small_class(), group("Maria Aparecida dos Santos_1234567_assignsubmission_file")])
     with closing(browser.new_page(viewport=LAPTOP)) as page:
         with deciding(out) as address:
@@ -159,7 +159,7 @@ program()
 """
 
 
-def test_ctrl_c_stops_the_page_also_where_python_drops_exceptions(tmp_path):
+def test_ctrl_c_stops_the_web_interface_even_where_python_swallows_exceptions(tmp_path):
     out = saved(tmp_path / "out", small_class())
     command = [sys.executable, "-c", CTRL_C_IN_A_DESTRUCTOR, "check", "folder", out, "--decide", "--no-browser"]
     finished = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)

@@ -81,7 +81,7 @@ def test_page_counts_what_the_summary_counts(findings_card):
 
 
 @pytest.mark.nightly("a second tap in containers; CI taps in the terminal, and draws the pages of captures")
-def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, tmp_path):
+def test_clicks_inject_faults_into_a_project_and_its_page_can_be_exported(engine, browser, tmp_path):
     troubles = []
     with Tapping(shutil.copytree(PROJECT, tmp_path / "project"), tmp_path) as tap:
         address = tap.address()

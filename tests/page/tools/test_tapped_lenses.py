@@ -55,7 +55,7 @@ def test_requests_for_the_time_are_shown_with_their_answers(browser, address):
         expect(page.locator(".tap-advice").first).not_to_be_empty()
 
 
-def test_unknown_lamport_value_is_not_drawn_as_zero(browser, address):
+def test_unknown_lamport_timestamp_is_not_drawn_as_zero(browser, address):
     with tab(browser, address) as page:
         press(page, "t")
         expect(page.locator("h1")).to_contain_text("≈ tick")
@@ -63,7 +63,7 @@ def test_unknown_lamport_value_is_not_drawn_as_zero(browser, address):
         assert texts(page, ".event.receive .value")[-2] == "?"
 
 
-def test_lost_copy_is_shown_and_texts_stay_text(browser, address):
+def test_lost_copy_is_shown_and_texts_are_escaped(browser, address):
     with tab(browser, address) as page:
         page.locator("[data-tab=copies]").click()
         expect(page.locator("h1")).to_contain_text("Not seen to reach every server: 1 of 8")
@@ -74,7 +74,7 @@ def test_lost_copy_is_shown_and_texts_stay_text(browser, address):
         assert [text.split(" ", 1)[1] for text in texts(page, ".tap-copies td")] == ["lost", "client", "seen"]
 
 
-def test_lenses_are_accessible_and_fit_a_phone(browser, address):
+def test_tabs_are_accessible_and_fit_a_phone(browser, address):
     with tab(browser, address, viewport=PHONE, locale="pt-BR", bypass_csp=True) as page:
         for name in ("election", "clocks", "lamport", "copies"):
             page.locator(f"[data-tab={name}]").click()

@@ -30,7 +30,7 @@ def page_of(system, folder):
     return exported(events, folder)
 
 
-def test_findings_replace_the_word_healthy_and_no_line_crosses_one_of_25_containers(browser, tmp_path):
+def test_findings_replace_the_healthy_label_and_no_line_crosses_any_of_25_containers(browser, tmp_path):
     system = System().chat()
     system.request("ana", "beta", "history", answered=False)
     pairs = [(f"10.0.1.{number}", "REQ", BROKER, "ROUTER", 5555) for number in range(17)]
@@ -97,7 +97,7 @@ def test_page_names_what_the_traffic_does_not_show(browser, tmp_path):
     ("locale", "title", "words"),
     [("en", "No messages seen", "does not show"), ("pt", "Nenhuma mensagem vista", "não dá para saber")],
 )
-def test_page_of_containers_that_send_nothing_gives_no_good_news(browser, tmp_path, locale, title, words):
+def test_silent_containers_are_not_shown_as_healthy(browser, tmp_path, locale, title, words):
     events = []
     tap = Tap(events.append)
     tap.started("server", 1_000.0)

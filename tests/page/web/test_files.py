@@ -24,19 +24,19 @@ def test_every_file_is_loaded_by_a_page_and_is_served():
     assert all(read_file(name) for name in {*PAGE, *PHONE})
 
 
-def test_modules_that_compute_import_nothing_that_draws():
+def test_model_modules_do_not_import_rendering_modules():
     for file in FILES.glob("model/*.js"):
         assert {name.partition("/")[0] for name in loaded_by(f"model/{file.name}")} == {"model"}
 
 
-def test_phone_loads_nothing_of_the_frame_and_its_lenses():
+def test_phone_does_not_load_the_frame_or_its_tabs():
     assert {name.rpartition("/")[0] for name in PHONE} == {"", "base", "cards", "chat", "texts"}
     assert {name for name in PHONE if name.startswith("texts/")} == {
         f"texts/{one}.js" for one in ("ballot", "catalogue", "chat", "conditions", "names")
     }
 
 
-def test_each_page_asks_for_one_script_and_one_style_sheet_that_need_no_other_file():
+def test_each_page_loads_one_self_contained_script_and_one_style_sheet():
     pages = text_of("index.html") + text_of("phone.html")
     assert sorted(re.findall(r'files/(\S+\.(?:js|css))"', pages)) == sorted(BUNDLED_FILES)
     for name in BUNDLED_FILES:
@@ -51,7 +51,7 @@ def test_each_page_asks_for_one_script_and_one_style_sheet_that_need_no_other_fi
         ('import "./main.js";', "main.js → other.js → main.js"),
     ],
 )
-def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch, tmp_path, other, problem):
+def test_module_that_would_change_behaviour_when_bundled_is_refused(monkeypatch, tmp_path, other, problem):
     (tmp_path / "main.js").write_text('import { count } from "./other.js";')
     (tmp_path / "other.js").write_text(other)
     monkeypatch.setattr("coreto.page.web.static_files.FILES", tmp_path)
@@ -59,7 +59,7 @@ def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch
         bundle("main.js")
 
 
-def test_log_has_words_for_every_kind_of_command_in_both_languages():
+def test_log_describes_every_kind_of_command_in_both_languages():
     english, portuguese = re.findall(r"\bkinds: \{(.*?)\}", text_of("texts/log.js"), re.DOTALL)
     for labels in (english, portuguese):
         assert set(get_args(CommandKind)) <= set(re.findall(r"(\w+):", labels))

@@ -43,7 +43,7 @@ def test_command_from_our_own_page_is_executed(site):
 
 
 @needs_loopback_addresses
-def test_key_of_the_teacher_only_watches_from_another_computer(site):
+def test_teachers_key_is_read_only_from_another_computer(site):
     assert site.ask("/run", method="POST", body=LINE, machine="127.0.0.9").status == 200
     assert site.people.lines[-1] == ("watch", "/kill s3", "127.0.0.9")
     body = {"name": "", "lang": "en"}
@@ -97,7 +97,7 @@ def test_command_through_a_forwarded_port_or_an_allowed_proxy_is_executed(change
     assert site.ask("/run", method="POST", body=LINE, **changes).status == 200
 
 
-def test_refusal_of_another_name_says_which_flag_allows_it(site):
+def test_refused_host_name_error_suggests_the_flag_that_allows_it(site):
     assert b"--page-host other.example." in site.ask("/", Host="other.example:443").body
     assert b"<" not in site.ask("/", Host="<b>").body
 
@@ -114,7 +114,7 @@ def test_stream_for_a_proxy_that_speaks_http_1_0_is_plain_lines(site):
             assert [next(iter(json.loads(lines.readline()))) for _ in range(2)] == ["hello", "standing"]
 
 
-def test_typed_address_leads_to_the_chat_until_too_many_wrong_ones_were_tried():
+def test_typed_address_opens_the_chat_until_too_many_wrong_attempts():
     site = Site()
     try:
         answer = site.ask(f"/{site.keys.code.upper()}", **{KEY_HEADER: None})
@@ -340,7 +340,7 @@ def test_frames_are_less_frequent_if_they_need_much_processor_time():
 
 @pytest.mark.parametrize(("files", "goal"), [(PAGE, PAGE_KB), (PHONE, PHONE_KB)], ids=["page", "phone"])
 @needs_loopback_addresses
-def test_another_computer_is_sent_no_more_bytes_than_the_goal(site, files, goal):
+def test_remote_browser_stays_within_the_bandwidth_target(site, files, goal):
     asked = [name for name in files if name in BUNDLED_FILES or name.endswith((".html", ".svg"))]
     answers = [site.ask(f"/files/{name}", machine="127.0.0.9", Accept_Encoding="gzip") for name in asked]
     assert [answer.status for answer in answers] == [200] * 4

@@ -39,7 +39,7 @@ def script(cluster):
 
 
 @pytest.mark.parametrize("start_channel", [None, "geral"], ids=["script", "person"])
-def test_unread_lists_every_conversation_and_marks_the_count_that_stopped(script, start_channel):
+def test_unread_lists_every_conversation_and_marks_capped_counts(script, start_channel):
     script.start_channel = start_channel
     execute(script, "/login prof")
     unread = execute(script, "/unread")

@@ -114,7 +114,7 @@ def test_read_messages_are_not_counted_as_new(window, chat):
 
 
 @pytest.mark.parametrize("login_reply", [{}, {"index": 1}], ids=["a group's servers", "Coreto's servers"])
-def test_first_login_at_other_servers_with_the_same_address_is_no_return(window, chat, login_reply):
+def test_first_login_at_a_different_cluster_on_the_same_address_is_treated_as_new(window, chat, login_reply):
     ana = window()
     shown(ana, "ana")
     close(ana)

@@ -56,7 +56,7 @@ def test_unknown_lesson_is_refused(go_on):
 
 
 @pytest.mark.parametrize("language", ["en", "pt"])
-def test_path_keeps_its_columns_in_a_terminal_of_80(session, language):
+def test_learning_path_keeps_its_columns_at_80_characters(session, language):
     with speaking(language):
         heading, *lines = table_lines(execute(session, "/learn"), 80)
     titles = heading.rindex(" ") + 1

@@ -44,14 +44,14 @@ def test_announcement_without_the_proxy_is_refused(session, control):
 
 
 @pytest.mark.parametrize("role", ["proxy", "reference"])
-def test_status_names_a_role_that_is_measured_to_be_cut_off_from_the_servers(session, chat, monkeypatch, role):
+def test_status_reports_a_role_that_is_cut_off_from_the_servers(session, chat, monkeypatch, role):
     seen = observed(reaches_proxy=False) if role == "proxy" else replace(observed(), listed=())
     result = replace(chat.check_cluster(), observations=seen)
     monkeypatch.setattr(chat, "check_cluster", lambda *_arguments, **_options: result)
     assert f"The {role} is cut off from s1, s2, s3" in execute(session, "/status").title
 
 
-def test_partition_is_followed_by_the_notice_of_who_is_cut_off(session, chat, control, monkeypatch):
+def test_partition_is_followed_by_a_notice_listing_who_is_cut_off(session, chat, control, monkeypatch):
     result = replace(chat.check_cluster(), observations=observed())
     monkeypatch.setattr(chat, "check_cluster", lambda *_arguments, **_options: result)
     session.check_cluster()
@@ -70,7 +70,7 @@ def test_resuming_a_running_server_says_that_it_was_not_paused(session):
     assert "s1 was not paused" in execute(session, "/resume s1").text
 
 
-def test_bots_name_their_channels_and_advise_no_join_to_a_reader(session, control, monkeypatch):
+def test_bots_list_their_channels_without_suggesting_join_to_a_member(session, control, monkeypatch):
     monkeypatch.setattr(control, "ask", lambda _request: {"bots": ["bot1"]})
     assert "/join geral" in execute(session, "/bots").text
     session.open_conversation = "geral"
@@ -90,7 +90,7 @@ def test_kill_is_advised_only_while_a_majority_would_be_left(session, chat):
     assert "may be unable to elect a new one" in footer
 
 
-def test_word_coordinator_stands_for_that_server(session):
+def test_word_coordinator_resolves_to_the_current_coordinator(session):
     assert "s3" in execute(session, "/announce coordinator").text
 
 

@@ -105,5 +105,5 @@ def test_teacher_gets_no_notice_when_they_close_the_class_themselves(teacher, ch
 
 
 @pytest.mark.parametrize("rule", ["close", "slow 10", "mute ana", "hide @ana"])
-def test_rule_on_who_may_write_says_that_the_windows_of_the_teacher_are_exempt(teacher, rule):
+def test_write_restriction_mentions_that_the_teacher_is_exempt(teacher, rule):
     assert "windows on this machine are exempt" in type_line(teacher, f"/class {rule}")

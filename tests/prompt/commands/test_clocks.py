@@ -62,7 +62,7 @@ def test_invalid_time_gives_a_clear_error(run, chat, line):
     assert chat.clock_set is None
 
 
-def test_jump_in_place_of_a_time_points_to_skew(run):
+def test_offset_instead_of_a_time_suggests_skew(run):
     with pytest.raises(ChatError, match=r"type /skew s1 \+5s"):
         run("/set-clock s1 +5s")
 

@@ -421,7 +421,7 @@ def test_person_is_asked_before_a_channel_with_messages_is_deleted(run, session,
     assert ("prova" in chat.rooms) is is_kept
 
 
-def test_command_that_waits_for_the_offer_of_protection_is_not_dropped_in_silence(run, session):
+def test_command_waiting_for_the_protection_offer_is_not_silently_dropped(run, session):
     run("/login ana")
     session.name_dialogue.is_with_person = True
     session.control = object()
@@ -523,7 +523,7 @@ def test_export_has_no_limit_on_its_pages(run, chat, message, tmp_path, monkeypa
     assert len((tmp_path / "a.txt").read_text("utf-8").splitlines()) == 4101
 
 
-def test_export_ends_although_others_go_on_writing(run, chat, message, tmp_path, monkeypatch):
+def test_export_finishes_while_others_keep_writing(run, chat, message, tmp_path, monkeypatch):
     monkeypatch.setattr("coreto.prompt.chat.history.HISTORY_ROWS_MAX", 1)
     room = chat.rooms["geral"] = [message("geral", "bia", "text", 1, index=1)]
     run("/login ana")
@@ -555,7 +555,7 @@ def test_export_writes_every_message_once_and_never_overwrites_a_file(run, chat,
         run(f"/export {tmp_path}/nowhere/a.txt geral")
 
 
-def test_export_writes_a_table_or_a_page_if_the_name_says_so(run, chat, message, tmp_path, monkeypatch):
+def test_export_format_follows_the_file_extension(run, chat, message, tmp_path, monkeypatch):
     monkeypatch.setattr("coreto.prompt.chat.history.HISTORY_ROWS_MAX", 2)
     texts = ['ação, "sim"', "=1+1", "<script>x</script> & y"]
     chat.rooms["geral"] = [message("geral", "bia", text, n, index=n) for n, text in enumerate(texts, 1)]
@@ -569,7 +569,7 @@ def test_export_writes_a_table_or_a_page_if_the_name_says_so(run, chat, message,
     assert all(text in html.unescape(page) for text in texts)
 
 
-def test_one_exported_message_is_told_in_the_singular(run, chat, message, tmp_path):
+def test_exporting_one_message_uses_the_singular(run, chat, message, tmp_path):
     chat.rooms["geral"] = [message("geral", "bia", "oi", 1, index=1)]
     run("/login ana")
     assert run(f"/export {tmp_path}/a.txt geral").startswith("Saved one message from geral to")
@@ -693,7 +693,7 @@ def test_error_after_a_missing_reply_says_where_a_stored_message_will_appear(run
     assert raised.value.code == "unknown"
 
 
-def test_leaving_names_the_others_for_whom_the_cluster_has_stopped(run, session):
+def test_leaving_lists_the_other_users_who_lose_the_cluster(run, session):
     session.is_host = True
     for line in ("/login ana", "/login caio", "/logout"):
         run(line)
@@ -713,7 +713,7 @@ def test_servers_and_status_keep_their_released_json_keys(session):
     assert (status["facts"]["coordinator"], len(status["rows"])) == ("s3", 3)
 
 
-def test_learn_leads_with_the_lessons_and_first_steps_keeps_its_earlier_names(run):
+def test_learn_lists_lessons_first_and_first_steps_keeps_its_old_names(run):
     names = [line.split()[0] for line in run("/learn").splitlines()[2:]]
     assert (names[0], names[names.index("first-steps") - 1]) == ("first-chat", "own-client")
     assert run("/learn first-steps") == run("/learn 0") == run("/tour") == run("/lab tour")

@@ -44,7 +44,7 @@ def test_each_fault_command_sends_the_right_request(session, control, line, requ
 @pytest.mark.parametrize(
     ("cure", "is_ended"), [("/restart s1", True), ("/restart s1 --blank-disk", True), ("/restart s1 --blnk", False)]
 )
-def test_waiting_pause_is_reported_as_ended_only_by_a_cure_that_was_sent(session, control, monkeypatch, cure, is_ended):
+def test_pending_pause_is_reported_as_ended_only_after_a_resume_was_sent(session, control, monkeypatch, cure, is_ended):
     def ask(request):
         if isinstance(request, Pause):  # the cure is typed while the pause waits for its confirmation
             with suppress(UsageError):
@@ -143,7 +143,7 @@ def test_page_command_requests_the_address_of_the_page(session, control):
 
 
 @pytest.mark.parametrize(("answer", "requests"), [("yes", [Restart("s1", blank_disk=True)]), ("no", [])])
-def test_person_is_asked_before_a_disk_that_the_majority_needs_is_blanked(session, control, answer, requests):
+def test_blanking_a_disk_that_the_majority_needs_asks_for_confirmation(session, control, answer, requests):
     session.name_dialogue.is_with_person = True
     session.chat.alive = ["s1", "s3"]
     assert "may have the only copy" in execute(session, "/restart s1 --blank-disk").text
@@ -153,9 +153,7 @@ def test_person_is_asked_before_a_disk_that_the_majority_needs_is_blanked(sessio
 
 
 @pytest.mark.parametrize(("is_with_person", "alive"), [(True, ["s1", "s2", "s3"]), (False, ["s1"])])
-def test_disk_is_blanked_without_a_question_if_it_is_spare_or_nobody_can_answer(
-    session, control, is_with_person, alive
-):
+def test_blanking_skips_confirmation_for_a_spare_disk_or_without_a_user(session, control, is_with_person, alive):
     session.name_dialogue.is_with_person = is_with_person
     session.chat.alive = alive
     execute(session, "/restart s1 --blank-disk")

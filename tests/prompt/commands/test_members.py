@@ -87,7 +87,7 @@ def test_warning_about_a_promotion_counts_machines_and_not_servers(hosts, risk):
 
 
 @pytest.mark.parametrize(("host", "has_risk"), [("127.0.0.1", False), ("lab-01", True)])
-def test_stopped_voter_is_on_no_other_machine_if_the_cluster_is_on_loopback(host, has_risk):
+def test_stopped_voter_is_not_counted_as_remote_on_a_loopback_cluster(host, has_risk):
     assert bool(risk_of(("s1", "s2", "s3", "s4"), members(s2=host, s3=host, s4=host))) == has_risk
 
 
@@ -96,7 +96,7 @@ def test_message_about_a_removal_names_the_machines_now_needed_for_writing():
     assert removal_result("s3", members(s1="lab-01", s2="lab-01", s3="lab-03")).text.endswith("Voters: s1, s2.")
 
 
-def test_promotion_of_a_voter_asks_nothing(session, chat, monkeypatch):
+def test_promoting_an_existing_voter_needs_no_confirmation(session, chat, monkeypatch):
     monkeypatch.setattr(chat, "members", lambda: members(s1="lab-01", s2="lab-02", s4="lab-04"))
     session.interactive = True
     execute(session, "/promote s1")
@@ -156,7 +156,7 @@ def test_status_says_that_a_silent_majority_may_be_working_unless_it_was_stopped
     assert ("the others may still be storing" in health.verdict) == may_work  # the table names them
 
 
-def test_status_speaks_of_an_only_voter_in_the_singular(request):
+def test_status_uses_the_singular_for_a_single_voter(request):
     state = assess(observed(["s2"], voters=["s1"], coordinator=""))
     activate("pt")
     request.addfinalizer(lambda: activate("en"))
@@ -173,7 +173,7 @@ def test_problems_say_why_messages_through_the_broker_may_fail(path):
     )
 
 
-def test_status_asks_anew_at_a_prompt_that_checks_regularly(session, chat, monkeypatch):
+def test_status_runs_a_new_check_even_if_the_prompt_checks_regularly(session, chat, monkeypatch):
     session.is_watched = True
     session.refresh()
     monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s2", "epoch": 5})
@@ -198,7 +198,7 @@ def test_why_down_lists_this_machines_disk_and_address_only_for_its_own_roles(se
         execute(session, "/why down s9")
 
 
-def test_why_down_does_not_call_a_silent_broker_running(session, chat, monkeypatch):
+def test_why_down_does_not_report_a_silent_broker_as_running(session, chat, monkeypatch):
     result = chat.check_cluster()
     silent = msgspec.structs.replace(result, observations=msgspec.structs.replace(result.observations, broker="silent"))
     monkeypatch.setattr(chat, "check_cluster", lambda *_arguments, **_options: silent)
@@ -212,7 +212,7 @@ def test_only_a_prompt_that_checks_regularly_promises_to_keep_trying(session, ch
     assert "This prompt will keep trying" in session.check_cluster().problem
 
 
-def test_status_does_not_speak_of_storing_if_the_broker_has_no_server(session, chat):
+def test_status_does_not_mention_storing_if_the_broker_has_no_server(session, chat):
     chat.failure = RefusedError("The servers have no coordinator, and nothing was stored.", "no_coordinator")
     assert check_health(session).problems == ("The broker is responding, but no server is responding to it.",)
 
@@ -221,7 +221,7 @@ def test_status_does_not_speak_of_storing_if_the_broker_has_no_server(session, c
     ("no_quorum", "answer"),
     [(True, "The servers have no coordinator at the moment.$"), (False, "No coordinator was confirmed by a majority")],
 )
-def test_election_command_names_no_coordinator_that_a_lone_server_believes_in(session, chat, no_quorum, answer):
+def test_election_command_ignores_a_coordinator_claimed_by_a_lone_server(session, chat, no_quorum, answer):
     chat.alive, chat.no_quorum = ("s1",), no_quorum
     assert re.match(answer, execute(session, "/election").text)
 
@@ -260,7 +260,7 @@ def test_status_says_that_a_wiped_voter_usually_needs_no_help(session, chat, mon
     assert problem.endswith("resolves itself within seconds; if not, type /promote s1")
 
 
-def test_voter_whose_machine_is_down_is_not_called_unknown(session, chat, control, monkeypatch):
+def test_voter_whose_machine_is_down_is_not_reported_as_unknown(session, chat, control, monkeypatch):
     chat.alive = ("s1", "s3")
     control.telling = FaultsInForce((RoleState("s1"), RoleState("s3")), ())
     advice = "s2 is a voter, but is not responding. If it has exited, run `coreto server --host 192.168.0.10 --name s2`"

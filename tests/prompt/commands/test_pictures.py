@@ -28,7 +28,7 @@ def test_the_last_election_is_drawn_with_its_messages(session, killed):
     assert data_of(result)["drawing"][0].split()[:3] == ["s1", "s2", "s3"]
 
 
-def test_person_gets_the_meaning_of_each_kind_of_message_and_a_pipe_does_not(session, killed):
+def test_message_legend_is_shown_on_a_terminal_but_not_in_a_pipe(session, killed):
     result = execute(session, "/diagram coordinator")
     added = [line for line in render(for_person(result)) if line not in render(result)]
     assert {"call", "call_answer", "prepare", "promise"} <= {line.partition(":")[0] for line in added}
@@ -112,7 +112,7 @@ def test_diagram_command_gives_a_clear_error_if_the_journal_cannot_be_read(sessi
         execute(session, "/diagram")
 
 
-def test_every_screen_of_a_long_diagram_names_the_lanes_and_a_pipe_gets_them_once(session, killed):
+def test_long_diagram_repeats_lane_names_per_screen_but_not_in_a_pipe(session, killed):
     result = for_person(execute(session, "/diagram coordinator"))
     names = result.lines[0].lanes
     lines = render(result, columns=79)

@@ -124,7 +124,7 @@ def test_why_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
 
 @pytest.mark.parametrize("word", ["all", "tudo"])
 @pytest.mark.parametrize("question", ["", "coordinator", "down s1", "order 1", "last", '"oi"'])
-def test_last_line_offers_the_word_that_shows_a_person_what_a_pipe_gets(session, control, question, word):
+def test_last_line_suggests_the_keyword_for_the_full_output(session, control, question, word):
     control.happened = [
         RoleEnded(role="cluster", name="s1", reason="crashed", time=1.0),
         RoleChanged(role="server", name="s3", state="coordinator", reason="established", epoch=4, time=2.0),
@@ -167,7 +167,7 @@ def test_why_last_after_a_refused_message_does_not_explain_an_older_one(session,
     assert control.asked == [Events(100, index=chat.rooms["geral"][-1].index)]
 
 
-def test_server_that_cannot_find_its_coordinator_has_that_in_its_history_until_it_follows_one(session, control):
+def test_server_history_shows_a_missing_coordinator_until_one_is_found(session, control):
     control.happened = [
         Suspected(role="server", name="s1", suspect="s3", reason="silence", seconds=1.0, time=1.0),
         *(PreVoteEnded(role="server", name="s1", round=n, outcome="denied", denied=("s2",), time=n) for n in (2, 3)),

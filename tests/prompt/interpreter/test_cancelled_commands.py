@@ -37,7 +37,7 @@ def client(context, silent_broker):
         yield made
 
 
-def test_command_that_waits_for_another_lane_is_not_carried_out(lanes):
+def test_cancelled_command_waiting_for_another_lane_does_not_run(lanes):
     begun, gate, done = threading.Event(), threading.Event(), []
     lanes.submit("oi", lambda: begun.set() or gate.wait(STATE_SECONDS))
     waiting = lanes.submit("/election", lambda: done.append("election"))
@@ -49,7 +49,7 @@ def test_command_that_waits_for_another_lane_is_not_carried_out(lanes):
     assert (counts, done) == ([1, 0], [])
 
 
-def test_command_that_has_begun_sends_no_request_but_the_next_command_does(lanes, client, silent_broker):
+def test_cancelled_running_command_sends_no_request_but_the_next_one_does(lanes, client, silent_broker):
     begun, gate = threading.Event(), threading.Event()
 
     def publish():

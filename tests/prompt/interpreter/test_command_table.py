@@ -58,7 +58,7 @@ def test_only_whole_names_are_resolved(session):
     )
 
 
-def test_server_named_leader_wins(session):
+def test_server_named_leader_takes_precedence_over_the_alias(session):
     session.known_names = msgspec.structs.replace(session.known_names, roles=("leader",))
     assert resolve_roles(session, "leader,coordinator") == "leader,s3"
 
@@ -68,7 +68,7 @@ def test_server_named_leader_wins(session):
     [("derrubar", "kill"), ("crash", "kill"), ("cortar", "partition"), ("mend", "heal"), ("marcar", "read"),
      ("hide", "ignore"), ("joim", "join"), ("hlep", "help"), ("mesage", "message"), ("essage", "message")],
 )  # fmt: skip
-def test_help_verb_or_typo_leads_to_its_command(word, name):
+def test_help_resolves_a_verb_or_typo_to_its_command(word, name):
     assert (command_named(word) or suggested_commands(word)[0]).name == name
 
 
@@ -84,14 +84,14 @@ def test_help_finds_a_group_by_its_title(title, session):
     assert "/kill" in str(result.rows)
 
 
-def test_mute_points_only_the_teacher_to_class_mute(session):
+def test_mute_suggests_class_mute_only_to_the_teacher(session):
     assert "/class mute bia" in str(execute(session, "/mute bia"))
     session.control = None
     assert "/class" not in str(execute(session, "/mute rui"))
 
 
 @pytest.mark.parametrize("browser", [None, "teach", "chat"])
-def test_new_command_runs_in_the_web_chat_only_if_it_says_so(browser, chat, monkeypatch):
+def test_new_command_runs_in_the_web_chat_only_if_it_opts_in(browser, chat, monkeypatch):
     monkeypatch.setattr(command_definition, "register", lambda new: monkeypatch.setitem(BY_NAME, new.name, new))
 
     @command_definition.command("/roll NUMBER", "roll a die", "/roll 6", browser=browser)

@@ -69,7 +69,7 @@ def test_time_in_the_queue_does_not_make_a_message_stuck(prompt, first):
     ("line", "report"),
     [("/heal", []), ("/restart s1", []), ("/status", ["not confirmed"]), ("/pause s1", ["not confirmed"])],
 )
-def test_command_overtakes_a_stuck_message_and_says_so_unless_it_helps(prompt, line, report):
+def test_command_overtakes_a_stuck_message_with_a_notice_unless_it_is_a_fix(prompt, line, report):
     prompt.type("oi", "tchau", line)
     prompt.has_begun_only("oi")
     prompt.now += 1
@@ -95,7 +95,7 @@ def test_heal_overtakes_a_stuck_command_but_not_the_fault_before_it(prompt):
     prompt.has_begun_only("/remove s1", "not confirmed", "/partition s1 | s2", "/heal")
 
 
-def test_cures_overtake_a_fault_once_it_is_handed_over_and_keep_the_order_of_the_lines(prompt):
+def test_heal_commands_overtake_a_dispatched_fault_and_stay_in_order(prompt):
     arrives = threading.Event()
     confirms = prompt.gates["/pause s1"] = threading.Event()
 

@@ -114,7 +114,7 @@ def test_oversized_paste_is_an_error_and_stays_in_the_editor(command, text, gate
         ("/join geral\n/message bia one\ntwo", "ambiguous"),
     ],
 )
-def test_only_a_clear_list_runs_without_a_question(text, kind):
+def test_only_an_unambiguous_command_list_runs_without_confirmation(text, kind):
     assert kind_of(text) == kind
 
 
@@ -139,7 +139,7 @@ def test_pasted_message_is_sent_only_if_its_join_worked(user, stored, gate, sess
 @pytest.mark.parametrize(
     "line", ["message bia oi", "\\msg bia oi", "x/message bia oi", ";mensagem Rui Lima oi", "1/w bia oi"]
 )
-def test_direct_message_with_a_mistyped_slash_is_published_only_after_a_yes(line, gate, session, chat):
+def test_direct_message_with_a_mistyped_slash_is_published_only_after_confirmation(line, gate, session, chat):
     enter(gate, session, line)
     assert take_stored(chat) == []
     enter(gate, session, "yes")

@@ -28,7 +28,7 @@ def delivered(session):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_message_among_overlapping_names_reaches_only_the_user_meant(seed):
+def test_overlapping_names_deliver_only_to_the_intended_user(seed):
     chance = random.Random(seed)
     users = sorted({" ".join(chance.choices(WORDS, k=chance.randint(1, 3))) for _ in range(25)})
     for meant in users:
@@ -44,7 +44,7 @@ def test_message_among_overlapping_names_reaches_only_the_user_meant(seed):
 
 
 @pytest.mark.parametrize("line", ["/message Bia Souza oi", "/message Bia Souza, oi", '/message "Bia Souza" oi'])
-def test_only_name_that_fits_needs_no_question(line):
+def test_single_matching_name_needs_no_confirmation(line):
     session = prompt_with("Bia Souza")
     execute(session, line)
     assert delivered(session) == [("Bia Souza", "oi")]
@@ -92,7 +92,7 @@ def test_refusal_in_a_script_names_the_longer_name():
 
 
 @pytest.mark.parametrize("code", ["kfm7 pqa3 zzt9 wec4", "kfm7pqa3zzt9wec4", "kfm7-pqa3-zzt9-we4", "kfn-pqa-zzt-wec"])
-def test_login_without_its_slash_is_published_only_after_a_yes(code):
+def test_login_without_its_slash_is_published_only_after_confirmation(code):
     session = prompt_with()
     line = f"login ana {code}"
     assert "looks like a login" in execute(session, line).text

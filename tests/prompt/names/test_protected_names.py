@@ -146,7 +146,7 @@ def asking(terminal, user, machine):
     return person, re.search(r"digits: (\d{4})", person.sees("digits: "))[1]
 
 
-def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_compared_digits(prof, terminal):
+def test_user_without_the_code_regains_name_and_messages_after_the_teacher_compares_digits(prof, terminal):
     protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     ana, digits = asking(terminal, "ana", "10.0.0.2")
@@ -179,7 +179,7 @@ def test_teacher_sees_her_own_writes_through_a_follower_that_lags():
 
 
 @pytest.mark.nightly("a second journey of an admitted device; the simulator checks its rules in CI")
-def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
+def test_sender_confirms_before_writing_to_an_admitted_device_and_the_owner_reclaims_the_name(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana: nota 9")
     code = code_in(answer(ana, "/logout", "Write down your code"))
@@ -205,7 +205,7 @@ def test_code_is_found_at_a_new_address_and_under_a_new_host_name(prof, terminal
     terminal("ana", "10.0.0.1", "another address").sees("Your name is protected")
 
 
-def test_computers_that_share_a_home_do_not_share_codes_and_no_other_cluster_gets_one(tmp_path, monkeypatch):
+def test_codes_are_not_shared_across_computers_or_clusters(tmp_path, monkeypatch):
     monkeypatch.setattr(saved_codes, "is_on_own_disk", lambda folder: False)
     here, there, code = SavedCodes(tmp_path / "here"), SavedCodes(tmp_path / "there"), new_code()
     here.keep("ana", code, "ours")
@@ -214,7 +214,7 @@ def test_computers_that_share_a_home_do_not_share_codes_and_no_other_cluster_get
     assert here.code_of("ana") == there.code_of("ana", "ours") == ""
 
 
-def test_mistakes_name_what_was_typed_and_a_numbered_list_is_sent(prof):
+def test_errors_quote_the_input_and_a_numbered_list_is_sent_as_text(prof):
     answer(prof, "/class mute biaa", "There is no user 'biaa'")
     answer(prof, "msg1 msg2 msg3 msg4 msg5", "<prof> msg1 msg2")
 
@@ -265,7 +265,7 @@ def test_two_clusters_at_one_address_keep_their_own_codes(tmp_path):
     assert {cluster: saved.code_of("ana", cluster) for cluster in codes} == codes | {"morning": ""}
 
 
-def test_code_of_an_unknown_cluster_outlasts_another_class(tmp_path):
+def test_code_for_an_unknown_cluster_survives_another_class(tmp_path):
     saved, old_code = SavedCodes(tmp_path / "here"), new_code()
     saved.keep("ana", old_code)
     saved.keep("ana", new_code(), "evening")

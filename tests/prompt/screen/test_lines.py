@@ -349,7 +349,7 @@ def test_json_in_an_output_that_is_not_utf_8_stays_valid(encoding):
     assert json.loads(stream.buffer.getvalue()) == data
 
 
-def test_script_is_told_that_a_command_has_not_waited_for_a_stuck_message(chat, session, monkeypatch):
+def test_script_is_warned_when_a_command_skips_a_stuck_message(chat, session, monkeypatch):
     monkeypatch.setattr("coreto.prompt.screen.line_mode.SCRIPT_WAITING_SECONDS", 0.01)
     for line in ("/login ana", "/join geral"):
         execute(session, line)

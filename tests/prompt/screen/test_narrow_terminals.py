@@ -13,7 +13,7 @@ from coreto.texts import speaking
 @pytest.mark.parametrize("columns", [40, 60, 80, 100])
 @pytest.mark.parametrize("lang", ["en", "pt"])
 @pytest.mark.parametrize("page", ["", "keys", *GROUPS])
-def test_page_of_the_help_has_its_heading_once_and_every_word(page, lang, columns):
+def test_help_page_has_one_heading_and_loses_no_words(page, lang, columns):
     with speaking(lang):
         table = BY_NAME["help"].handler(None, page)
         lines = render(table, columns)
@@ -23,13 +23,13 @@ def test_page_of_the_help_has_its_heading_once_and_every_word(page, lang, column
     assert all(width(line) <= columns or len(line.split()) == 1 for line in lines)
 
 
-def test_value_that_is_copied_stays_in_one_line():
+def test_copyable_value_stays_on_one_line():
     command = f"coreto server --host 10.0.0.1 --join {'A' * 60} --name NAME"
     assert render(Facts("To run", (Fact("server", "here", command, is_copied=True),)), 80)[1].endswith(command)
 
 
 @pytest.mark.parametrize("columns", range(40, 80, 3))
-def test_command_in_a_sentence_is_not_broken(columns):
+def test_command_in_a_sentence_is_not_wrapped(columns):
     sentence = "The latest messages may be missing on the servers: run `coreto move-log --to disk` first."
     lines = render_error(ValueError(sentence), columns)
     assert any("`coreto move-log --to disk`" in line for line in lines)

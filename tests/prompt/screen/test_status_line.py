@@ -116,7 +116,7 @@ def test_cut_from_the_proxy_and_its_end_are_reported(session, chat, monkeypatch)
     assert healed == "The servers can reach the proxy again."
 
 
-def test_regular_check_does_not_overtake_a_typed_one_that_waits_for_the_proxy(session, chat, monkeypatch):
+def test_regular_check_does_not_overtake_a_manual_one_waiting_for_the_proxy(session, chat, monkeypatch):
     def check_cluster(*arguments, is_regular, check_cluster=chat.check_cluster):
         result = check_cluster(*arguments, is_regular=is_regular)
         if is_regular:
@@ -150,7 +150,7 @@ def test_cut_from_the_proxy_is_not_reported_while_the_servers_connect_again():
     )
 
 
-def test_end_of_a_cut_is_reported_while_another_voter_is_away_but_not_while_the_proxy_is_silent():
+def test_end_of_a_cut_is_reported_with_a_voter_down_but_not_with_a_silent_proxy():
     cut = {"cut_from_proxy": ("s2",)}
     assert news_after(cut, cut, {"has_proxy": False}) == [
         "The proxy is cut off from s2, but the coordinator can reach it."

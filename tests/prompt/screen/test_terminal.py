@@ -453,7 +453,7 @@ def test_prompt_stops_without_waiting_for_an_answer(chat, person, monkeypatch, c
     assert caplog.records == []
 
 
-def test_prompt_at_rest_paints_only_when_it_is_woken(person, chat, monkeypatch):
+def test_idle_prompt_redraws_only_when_woken(person, chat, monkeypatch):
     monkeypatch.setattr("coreto.prompt.screen.terminal.ATTENTIVE_SECONDS", 0.0)
     monkeypatch.setattr("coreto.prompt.screen.terminal.REFRESH_SECONDS", 3600.0)
     ana = person("/login ana", "/join geral")
@@ -560,7 +560,7 @@ def test_logout_leaves_no_private_text_for_the_next_user(ana, tmp_path):
     assert not ana.session.shown_messages
 
 
-def test_old_history_file_offers_only_impersonal_commands(tmp_path):
+def test_old_history_file_offers_only_non_private_commands(tmp_path):
     lines = ["/kill s3", "oi", "/msg bia oi", "/join @bia", '/why "oi"', "/users oi", "/users\n+oi", "/why last"]
     (tmp_path / "history").write_text("".join(f"\n# 2026-03-01 12:00:00\n+{line}\n" for line in lines), "utf-8")
     history = PersonalHistory(typed_history(tmp_path / "history", print), lambda _line: False)

@@ -11,10 +11,10 @@ def findings_of(wire):
     return TappedProject(SimpleNamespace(lock=nullcontext()), tapped(wire).summary).execute("/findings").text
 
 
-def test_no_finding_comes_with_what_was_examined():
+def test_empty_findings_list_shows_what_was_examined():
     answer = findings_of(System().chat().wire)
     assert answer.startswith("No problems were found in the traffic examined. Examined: connections 12, replies 30,")
 
 
-def test_project_without_a_message_gets_no_good_news():
+def test_project_without_messages_is_not_reported_as_healthy():
     assert findings_of(Wire()) == "No ZeroMQ messages were found. Packets read: 0."

@@ -11,7 +11,7 @@ from tests.support.variants import nightly_unless_repeated
 
 
 @nightly_unless_repeated("drawn runs; CI compares the status with the truth after fixed steps")
-def test_status_says_nothing_false_and_knows_the_state_of_a_reachable_majority():
+def test_status_is_accurate_and_complete_for_a_reachable_majority():
     false_statements, counts = campaign(range(repetitions(24)))
     assert false_statements == []
     assert counts["screens with a reachable majority"] > counts["screens"] / 2
@@ -30,13 +30,13 @@ def test_status_says_nothing_false_and_knows_the_state_of_a_reachable_majority()
     ],
     ids=", ".join,
 )
-def test_status_after_these_steps_is_true_and_known(steps):
+def test_status_is_accurate_and_complete_after_fixed_steps(steps):
     false_statements, counts = campaign([284], steps)
     assert false_statements == []
     assert counts["unknown with a reachable majority"] == 0
 
 
-def test_prompt_that_reaches_only_the_broker_claims_no_whole_log_just_after_a_wipe():
+def test_broker_only_prompt_does_not_claim_a_complete_log_right_after_a_wipe():
     world = World(0)
     prompt = Prompt(world, "behind a firewall", has_supervisor=False, has_ports=False)
     world.write()
@@ -49,12 +49,12 @@ def test_prompt_that_reaches_only_the_broker_claims_no_whole_log_just_after_a_wi
     assert [server.behind for server in prompt.status().servers] == [None, 0, 0]
 
 
-def test_voter_out_of_reach_of_the_broker_and_the_reference_is_not_called_silent():
+def test_voter_unreachable_from_broker_and_reference_is_not_reported_as_silent():
     assert campaign([932])[0] == []
 
 
 @pytest.mark.parametrize("limit", ["HEARD_SECONDS", "LOST_SECONDS"])
-def test_oracle_notices_a_wrong_limit_for_the_contact_with_the_coordinator(limit, monkeypatch):
+def test_oracle_detects_a_wrong_coordinator_contact_timeout(limit, monkeypatch):
     monkeypatch.setattr(assess, "HEARD_SECONDS", 1000.0 if limit == "HEARD_SECONDS" else 0.0)
     monkeypatch.setattr(assess, "LOST_SECONDS", 0.0)
     assert any(campaign([seed])[0] for seed in range(24))

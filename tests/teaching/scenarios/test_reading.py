@@ -126,7 +126,7 @@ def test_title_in_no_language_is_reported_with_line_and_key():
 
 @pytest.mark.parametrize("part", ["[cluster]\nservers = 0\n[workload]", "[cluster]\nservers = 9999999999\n[workload]",
                                   "[workload]\nlate = 9999999999"])  # fmt: skip
-def test_absurd_number_is_refused_before_anything_is_counted_up_to_it(part):
+def test_huge_number_is_refused_without_iterating_up_to_it(part):
     [(_line, _key, what)] = problems(GOOD.replace("[workload]", part))
     assert "is not between" in what
 

@@ -124,7 +124,7 @@ class TestWithoutARule:
         finding = assert_broken(run(built_in("duplicate-requests")), "once")
         assert "is stored more than once" in finding.what
 
-    def test_ignored_lamport_values_make_a_run_invalid(self, monkeypatch, soon):
+    def test_ignored_lamport_timestamps_make_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
         assert_broken(run(built_in("first-election")), "monitored")
 

@@ -24,7 +24,7 @@ VALUES = st.recursive(
 
 @pytest.mark.parametrize("name", LIBRARIES)
 @given(value=VALUES)
-def test_any_value_is_read_and_written_as_the_library_does(name, value):
+def test_any_value_is_encoded_and_decoded_like_the_library(name, value):
     encode, decode = LIBRARIES[name]
     message = {"a": value, "b": [1, None], "c": value}
     assert FORMATS[name].decode(encode(message)) == message
@@ -44,7 +44,7 @@ def test_any_value_is_read_and_written_as_the_library_does(name, value):
     ],
     ids=repr,
 )
-def test_type_of_mongodb_becomes_a_plain_value(value, shown):
+def test_mongodb_type_becomes_a_plain_value(value, shown):
     assert FORMATS["bson"].decode(bson.encode({"a": value, "b": 1})) == {"a": shown, "b": 1}
 
 
@@ -72,7 +72,7 @@ def test_cbor_string_in_chunks_is_joined():
 
 
 @pytest.mark.parametrize("name", LIBRARIES)
-def test_body_that_is_cut_or_too_long_or_too_deep_is_refused(name):
+def test_truncated_oversized_or_too_deep_body_is_refused(name):
     encode, deep = LIBRARIES[name][0], {}
     for _level in range(120):
         deep = {"a": deep}

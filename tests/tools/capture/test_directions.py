@@ -47,7 +47,7 @@ def test_dealer_and_router_that_alternate_are_client_and_server():
     assert roles_of(wire) == {ANA: "client", ALFA: "server"}
 
 
-def test_reports_and_commands_that_do_not_alternate_are_no_requests():
+def test_non_alternating_reports_and_commands_are_not_requests():
     wire = Wire()
     near, far = wire.connect(ANA, "DEALER", ALFA, "ROUTER")
     for turn in range(20):
@@ -57,7 +57,7 @@ def test_reports_and_commands_that_do_not_alternate_are_no_requests():
     assert {one.pattern for one in messages_of(wire)} == {"message"}
 
 
-def test_worker_that_speaks_first_gets_requests_and_its_heartbeats_answer_nothing():
+def test_worker_that_sends_first_gets_requests_and_its_heartbeats_are_not_replies():
     wire = Wire()
     worker, inner = wire.connect(ALFA, "DEALER", BROKER, "ROUTER")
     client, front = wire.connect(ANA, "REQ", BROKER, "ROUTER")
@@ -81,7 +81,7 @@ def test_several_replies_belong_to_one_request():
     assert [(one.pattern, one.request) for one in replies] == [("reply", request)] * 3
 
 
-def test_server_that_echoes_equal_requests_is_no_broker():
+def test_echo_server_is_not_a_broker():
     wire = Wire()
     clients = [wire.connect(address, "REQ", ALFA, "ROUTER") for address in (ANA, BIA)]
     for is_back in (0, 1):
@@ -99,14 +99,14 @@ def test_every_frame_is_decoded_and_shown():
     assert shown == [["post", {"to": "geral"}, {"text": "oi"}], ["ana", "oi"]]
 
 
-def test_publisher_with_an_xpub_is_no_proxy():
+def test_publisher_with_an_xpub_is_not_a_proxy():
     wire = Wire()
     wire.connect(ANA, "SUB", ALFA, "XPUB")[1].send(b"weather", b"rain")
     assert roles_of(wire)[ALFA] == "unknown"
 
 
 @pytest.mark.parametrize("proxy_listens", [True, False])
-def test_proxy_of_sub_and_pub_is_one_whoever_listens(proxy_listens):
+def test_sub_pub_proxy_is_detected_whichever_side_binds(proxy_listens):
     wire = Wire()
     ends = wire.connect(ALFA, "PUB", PROXY, "SUB", 5557) if proxy_listens else wire.connect(PROXY, "SUB", ALFA, "PUB")
     _reader, outer = wire.connect(ANA, "SUB", PROXY, "PUB", 5558)
@@ -137,7 +137,7 @@ def test_replica_that_crashed_before_it_connected_has_the_role_of_the_others():
 
 
 @pytest.mark.parametrize(("name", "count"), [("coreto", 0), ("bot", 1)])
-def test_no_finding_names_the_visitor_of_a_running_project(name, count):
+def test_no_finding_blames_a_visitor_to_a_running_project(name, count):
     system, tap = System().chat(20), Tap(names={BIA: name})
     tap.started("broker", BEGAN)
     system.deaf.add("bia")

@@ -32,7 +32,7 @@ def findings(system):
     return [found.text for found in tapped(system.wire, names=NAMES).summary().findings]
 
 
-def test_request_that_a_server_never_answers_is_one_finding_at_its_moment(system):
+def test_unanswered_request_gives_one_finding_at_its_send_time(system):
     system.request("ana", "beta", "history", answered=False)
     moment = system.wire.now
     system.wire.wait(5)
@@ -46,12 +46,12 @@ def test_request_that_a_server_never_answers_is_one_finding_at_its_moment(system
     ]
 
 
-def test_request_that_is_under_way_when_the_capture_ends_is_no_finding(system):
+def test_request_in_flight_when_the_capture_ends_gives_no_finding(system):
     system.request("ana", "beta", "history", answered=False)
     assert findings(system) == []
 
 
-def test_request_that_a_server_takes_down_with_it_says_so(system):
+def test_request_lost_in_a_server_crash_is_reported_as_such(system):
     system.request("ana", "beta", "history", answered=False)
     system.kill("beta")
     system.wire.wait(5)
@@ -59,7 +59,7 @@ def test_request_that_a_server_takes_down_with_it_says_so(system):
     assert findings(system) == ["ana got no reply to its “history” request: beta went down or closed the connection."]
 
 
-def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
+def test_client_disconnect_is_not_blamed_on_the_server():
     wire = Wire()
     near, _far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     near.send(b"", msgpack.packb({"op": "list"}))
@@ -71,7 +71,7 @@ def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
 
 
 @pytest.mark.parametrize(("seconds", "codes"), [(6, []), (25, ["unanswered"])])
-def test_last_request_in_a_slow_system_gets_as_long_as_the_others(seconds, codes):
+def test_last_request_in_a_slow_system_gets_the_same_timeout_as_the_others(seconds, codes):
     wire = Wire()
     near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     near.send(b"", b"first")
@@ -103,7 +103,7 @@ def test_late_reply_withdraws_the_finding():
     ]
 
 
-def test_publication_that_the_proxy_passes_to_nobody(system):
+def test_publication_that_the_proxy_never_forwards_is_reported(system):
     for _again in range(3):
         system.publish("alfa", b"vazio", text="oi")
     assert findings(system.chat()) == [
@@ -112,13 +112,13 @@ def test_publication_that_the_proxy_passes_to_nobody(system):
     ]
 
 
-def test_same_bytes_published_twice_are_both_heard(system):
+def test_identical_publications_are_both_received(system):
     for end in [system.publishing["alfa"][0]] * 2 + [system.listening["ana"][1]] * 2:
         end.send(b"geral", b"same")
     assert findings(system.chat()) == []
 
 
-def test_lamport_value_that_falls(system):
+def test_decreasing_lamport_timestamp_is_reported(system):
     before = system.clocks["ana"] + 1
     system.request("ana", "alfa", "list")
     system.clocks["ana"] = 2
@@ -126,19 +126,19 @@ def test_lamport_value_that_falls(system):
     assert findings(system) == [f"ana's Lamport timestamp dropped from {before} to 3 in messages to broker."]
 
 
-def test_server_that_starts_again_from_zero_is_no_finding(system):
+def test_server_that_restarts_from_zero_gives_no_finding(system):
     system.kill("beta")
     system.chat().start("beta")
     assert findings(system.chat()) == []
 
 
-def test_client_that_ignores_the_values_that_it_receives(system):
+def test_client_that_ignores_received_timestamps_is_reported(system):
     system.chat(20).deaf.add("bia")
     (found,) = findings(system.chat(4))
     assert found.startswith("bia seems to ignore the Lamport timestamps that it receives")
 
 
-def test_value_in_a_quoted_message_is_not_one_that_was_ignored():
+def test_timestamp_in_a_quoted_message_does_not_count_as_ignored():
     wire = Wire()
     near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     for number in range(1, 9):
@@ -147,7 +147,7 @@ def test_value_in_a_quoted_message_is_not_one_that_was_ignored():
     assert tapped(wire).summary().findings == []
 
 
-def test_value_that_falls_between_an_envelope_and_a_plain_message():
+def test_timestamp_decrease_between_an_envelope_and_a_plain_message_is_reported():
     wire = Wire()
     near, _far = wire.connect(SERVERS["alfa"], "PUSH", PROXY, "PULL")
     for fields in ({"clock": 1}, {"clock": 2}, {"clock": 4}, {"data": {"clock": 3}}):
@@ -157,7 +157,7 @@ def test_value_that_falls_between_an_envelope_and_a_plain_message():
     ]
 
 
-def test_two_running_servers_that_announce_themselves(system):
+def test_two_running_servers_that_announce_themselves_are_reported(system):
     system.announce("alfa")
     system.chat().announce("beta")
     system.chat().announce("alfa")
@@ -172,7 +172,7 @@ def test_two_running_servers_that_announce_themselves(system):
 @pytest.mark.parametrize(
     "how", ["killed", "restarted", "names the other", "clock", "sync", "asks the broker", "silent"]
 )
-def test_coordinator_that_is_gone_or_gives_way_is_no_rival(system, how):
+def test_stopped_or_yielding_coordinator_is_not_a_rival(system, how):
     system.announce("alfa")
     system.chat(20)
     if how in ("killed", "restarted"):
@@ -195,13 +195,13 @@ def test_coordinator_that_is_gone_or_gives_way_is_no_rival(system, how):
     assert findings(system.chat(20)) == []
 
 
-def test_server_that_never_sends_a_heartbeat_until_it_does():
+def test_server_without_heartbeats_is_reported_until_it_sends_one():
     system = System().chat(20, beating=["alfa"])
     assert findings(system) == ["beta never sent a heartbeat to reference."]
     assert findings(system.chat(3)) == []
 
 
-def test_no_heartbeat_of_anybody_is_reported_only_after_long():
+def test_total_absence_of_heartbeats_is_reported_only_after_a_long_time():
     system = System().chat(20, beating=[])
     assert findings(system) == []
     assert len(findings(system.chat(170, beating=[]))) == 2
@@ -218,7 +218,7 @@ def test_name_that_never_resolves_is_reported_once(system, answered):
     assert findings(system) == ["alfa cannot resolve the host name “pubsub”."]
 
 
-def test_live_tap_reports_an_unknown_name_at_once_but_not_that_of_a_replica():
+def test_live_tap_reports_an_unknown_host_immediately_unless_it_is_a_replica():
     wire, tap = Wire(), Tap(names={SERVERS["alfa"]: "bot"})
     for name in ("bot", "server-1"):
         tap.started(name, BEGAN)
@@ -228,7 +228,7 @@ def test_live_tap_reports_an_unknown_name_at_once_but_not_that_of_a_replica():
     assert [found.text for found in tap.summary().findings] == ["bot cannot resolve the host name “pubsub”."]
 
 
-def test_port_that_refuses_connections_for_long_until_it_accepts_one(system):
+def test_port_that_keeps_refusing_connections_is_reported_until_it_accepts_one(system):
     def try_for(seconds):
         for _second in range(seconds):
             near, far = system.wire.ends(SERVERS["alfa"], PROXY, 5600)

@@ -30,7 +30,7 @@ PATHS = [("op",), ("at",), ("data", "clock"), ("data", "texts", 1), ("login", "u
 
 @pytest.mark.parametrize("rounds", [repetitions(500)])
 @pytest.mark.parametrize("form", BODIES)
-def test_damaged_body_raises_nothing_else(form, rounds):
+def test_damaged_body_raises_only_the_expected_error(form, rounds):
     chance, schema, decoded = random.Random(form), decoder(PROTO), 0
     for _round in range(rounds):
         body = mutated(BODIES[form], chance, 2)

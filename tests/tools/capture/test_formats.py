@@ -71,7 +71,7 @@ def test_replace_changes_one_field_and_keeps_its_type(body, path, value, changed
     assert read_payload(body, decoder()).codec.replace(body, path, value) == changed
 
 
-def test_string_of_messagepack_is_no_plain_text_at_any_length():
+def test_messagepack_string_of_any_length_is_not_mistaken_for_plain_text():
     assert {read_payload(msgpack.packb("a" * size), decoder()).format for size in range(1, 300)} == {"msgpack"}
 
 
@@ -85,7 +85,7 @@ def test_replace_follows_the_names_of_a_schema():
 
 @pytest.mark.parametrize("body", [msgpack.packb({"a": [1]}), b'{"a": [1], "c": 2}', b"a=1;c=2", protobuf({1: 1})])
 @pytest.mark.parametrize("path", [("b",), ("a", 1), ("a", 0, 0), ("1", "1")])
-def test_path_to_no_field_is_refused(body, path):
+def test_path_to_a_missing_field_is_refused(body, path):
     with pytest.raises(UnreplaceableError):
         read_payload(body, decoder()).codec.replace(body, path, 5)
 
@@ -101,7 +101,7 @@ def test_path_to_no_field_is_refused(body, path):
     ],
     ids=range(5),
 )
-def test_member_of_a_oneof_is_the_kind_only_with_a_schema(proto, fields, member, kind):
+def test_oneof_member_is_used_as_the_kind_only_with_a_schema(proto, fields, member, kind):
     payload = read_payload(protobuf(fields), decoder(proto))
     assert (payload.member, payload.kind) == (member, kind)
 
@@ -123,7 +123,7 @@ ENCODERS = {
 
 
 @pytest.mark.parametrize("form", ENCODERS)
-def test_library_reads_what_was_replaced_in_its_own_body(form):
+def test_library_can_decode_its_own_body_after_a_replacement(form):
     encode, decode = ENCODERS[form]
     payload = read_payload(encode(MESSAGE), decoder())
     assert (payload.format, payload.value, payload.kind) == (form, MESSAGE, "say")
@@ -214,7 +214,7 @@ def test_value_that_repeats_its_parts_endlessly_stays_bytes(encode):
     assert [read_payload(encode(value), decoder()).format for value in (doubled, circle)] == ["bytes", "bytes"]
 
 
-def test_unknown_bytes_show_their_letters():
+def test_unknown_bytes_show_their_printable_characters():
     payload = read_payload(b"\x06\x00jo\xc3\xa3o\x02\xffa\x01<b>oi", decoder())
     assert (payload.format, write_payload(payload.value)) == ("bytes", '"0x0600 joão 0x02ff6101 <b>oi"')
 
@@ -238,7 +238,7 @@ def test_each_reason_for_unread_payloads_gets_one_sentence():
     assert (census.is_unread, counted(good, b"").problems()) == (False, [])
 
 
-def test_random_bytes_are_neither_a_format_nor_damaged():
+def test_random_bytes_are_not_reported_as_a_format_or_as_damaged():
     chance = random.Random(1)
     census = counted(*(chance.randbytes(24) for _body in range(2000)))
     assert (census.names, census.is_unread, len(census.problems())) == (["bytes"], True, 1)
@@ -254,7 +254,7 @@ def test_copies_of_a_proto_file_give_only_the_names_on_which_they_agree(order):
     assert Protobuf(schema).decode(protobuf({1: 1, 2: "oi", 3: 5, 4: 9})) == {"op": 1, "2": "oi", "clock": 5, "at": 9}
 
 
-def test_type_that_is_also_nested_does_not_get_the_names_of_another():
+def test_nested_type_does_not_get_another_types_field_names():
     text = """message Post { string text = 1; int32 clock = 2; } message History { repeated Post posts = 7; }
               message Login { string user = 1; int32 clock = 2; map<string, int32> extra = 3; }"""
     assert decoder(text).decode(protobuf({1: "oi", 2: 4})) == {"1": "oi", "clock": 4}
@@ -269,7 +269,7 @@ def test_type_that_is_also_nested_does_not_get_the_names_of_another():
         (lambda fields: b"\x06" + struct.pack(">I", fields["n"]), ["bytes"], None, "unread"),
     ],
 )
-def test_lamport_field_is_found_or_said_to_be_unread(encode, formats, field, reason):
+def test_lamport_field_is_found_or_reported_as_unreadable(encode, formats, field, reason):
     wire = Wire()
     near, far = wire.connect("10.0.0.9", "REQ", "10.0.0.8", "REP", 7000)
     for turn in range(40):
@@ -290,5 +290,5 @@ def test_lamport_field_is_found_or_said_to_be_unread(encode, formats, field, rea
         (b"*oi* gente", "*oi* gente"),
     ],
 )
-def test_nested_message_of_printable_bytes_is_told_from_a_text(inner, value):
+def test_printable_nested_message_is_distinguished_from_text(inner, value):
     assert read_payload(protobuf({2: inner}), decoder()).value == {"2": value}

@@ -35,7 +35,7 @@ def check(capture, *, drawn):
 
 @ROUNDS
 @pytest.mark.parametrize("form", ["msgpack", "json", "protobuf"])
-def test_damaged_captures_raise_nothing(form, rounds):
+def test_damaged_captures_do_not_raise(form, rounds):
     system = System(form)
     system.announce("alfa")
     system.wire.dns(SERVERS["alfa"], "proxy", "10.0.0.3")
@@ -49,7 +49,7 @@ def test_damaged_captures_raise_nothing(form, rounds):
 
 
 @pytest.mark.parametrize("rounds", [repetitions(10)])
-def test_damaged_captures_that_are_late_or_on_one_address_raise_nothing(tmp_path, rounds):
+def test_damaged_late_or_single_address_captures_do_not_raise(tmp_path, rounds):
     system, path = System(), tmp_path / "run.pcap"
     system.announce("alfa")
     system.wire.connect(SERVERS["alfa"], "PUSH", SERVERS["beta"], "SUB", 6000)[0].close()
@@ -69,7 +69,7 @@ def test_damaged_captures_that_are_late_or_on_one_address_raise_nothing(tmp_path
 
 
 @ROUNDS
-def test_damaged_schemas_and_bodies_raise_nothing_else(rounds):
+def test_damaged_schemas_and_bodies_raise_only_the_expected_errors(rounds):
     body = protobuf({1: 1, 2: {1: "ana"}, 3: {2: bytes(16), 3: 1}, 4: b"\1\2", 5: {1: "s1", 2: 3}, 7: {1: 9}, 20: 5})
     for seed in range(rounds * 3):
         chance, schema = random.Random(seed), Schema()

@@ -42,7 +42,7 @@ def test_whole_system_is_understood_without_knowing_its_format(form, field):
     assert (summary.findings, summary.problems) == ([], [])
 
 
-def test_protobuf_types_with_the_clock_under_different_numbers_all_get_their_value():
+def test_clock_is_found_in_protobuf_types_with_different_field_numbers():
     found = []
     tap = tapped(System("protobuf").chat().wire, on_message=found.append)
     assert tap.summary().lamport_fields == ["5", "6"]
@@ -97,22 +97,22 @@ def ping_pong(request, reply, encode=msgpack.packb, count=30):
         (lambda n: 7, lambda n: 7),
     ],
 )
-def test_other_rising_numbers_are_not_taken_for_a_lamport_clock(key, encode, request_value, reply_value):
+def test_other_increasing_numbers_are_not_mistaken_for_a_lamport_clock(key, encode, request_value, reply_value):
     wire = ping_pong(lambda n: {key: request_value(n)}, lambda n: {key: reply_value(n)}, encode)
     assert tapped(wire).summary().lamport is None
 
 
-def test_physical_clock_is_not_taken_for_the_logical_one():
+def test_physical_clock_is_not_mistaken_for_the_logical_one():
     wire = ping_pong(*(lambda n, odd=odd: {"clock": 1_800_000_000 + n, "data": {"c": 2 * n + odd}} for odd in (0, 1)))
     assert tapped(wire).summary().lamport == "c"
 
 
-def test_field_named_like_a_clock_needs_only_to_rise():
+def test_field_named_like_a_clock_only_needs_to_increase():
     summary = tapped(ping_pong(lambda n: {"relogio": n}, lambda n: {"relogio": n}, count=2)).summary()
     assert (summary.lamport, summary.lamport_reason) == ("relogio", "named")
 
 
-def test_system_without_a_broker_has_none():
+def test_no_broker_is_inferred_if_there_is_none():
     wire = ping_pong(lambda n: {"op": "list"}, lambda n: {})
     near, far = wire.connect(ALFA, "REQ", REFERENCE, "REP", 6000)
     near.send(b"", b"rank")
@@ -121,7 +121,7 @@ def test_system_without_a_broker_has_none():
 
 
 @pytest.mark.parametrize("worker", ["DEALER", "REQ"])
-def test_broker_with_two_routers_that_copies_requests_to_all_servers(worker):
+def test_broker_with_two_routers_that_broadcasts_requests_is_recognised(worker):
     wire = Wire()
     client, front = wire.connect(ANA, "REQ", BROKER, "ROUTER")
     servers = [wire.connect(address, worker, BROKER, "ROUTER", 5556) for address in (ALFA, BETA)]
@@ -145,7 +145,7 @@ def test_broker_with_two_routers_that_copies_requests_to_all_servers(worker):
     assert summary.findings == []
 
 
-def test_proxy_of_plain_sockets_is_known_by_what_it_passes_on():
+def test_plain_socket_proxy_is_recognised_by_what_it_forwards():
     wire = Wire()
     server, _inner = wire.connect(ALFA, "PUB", PROXY, "SUB", 5558)
     _client, outer = wire.connect(ANA, "SUB", PROXY, "PUB", 5557)
@@ -154,7 +154,7 @@ def test_proxy_of_plain_sockets_is_known_by_what_it_passes_on():
     assert roles_of(wire) == {ALFA: "unknown", PROXY: "proxy", ANA: "client"}
 
 
-def test_pipeline_has_no_roles_of_the_course():
+def test_pipeline_gets_no_course_roles():
     wire = Wire()
     wire.connect(ANA, "PUSH", ALFA, "PULL")[0].send(b"job")
     assert set(roles_of(wire).values()) == {"unknown"}
@@ -198,7 +198,7 @@ def as_json(**fields):
         ([b"geral", as_json(coordinator="beta")], None),
     ],
 )
-def test_coordinator_is_whoever_an_announcement_names_or_else_its_sender(frames, coordinator):
+def test_coordinator_is_the_announced_server_or_else_the_sender(frames, coordinator):
     system = System()
     system.publishing["alfa"][0].send(*frames)
     assert tapped(system.wire).summary().coordinator == coordinator

@@ -24,13 +24,13 @@ def missing(system, server):
     return [place for place, post in enumerate(posts) if post not in got]
 
 
-def test_answer_has_the_time_that_it_tells_and_not_its_timestamp():
+def test_time_reply_uses_its_reported_time_and_not_its_timestamp():
     asked, told = [event for event in readings(journal_of(system_with_lost_copy())) if event.act == "time"][:2]
     assert (asked.lane, told.lane, told.request) == ("alfa", "beta", asked.message)
     assert told.reading.time - asked.reading.time == pytest.approx(AHEAD_SECONDS, abs=0.005)
 
 
-def test_refusal_tells_no_time_although_it_has_a_timestamp():
+def test_refusal_with_a_timestamp_reports_no_time():
     system = system_with_lost_copy()
     system.ask_peer("beta", {"op": "clock"}, {"status": "error"})
     last = readings(journal_of(system))[-1]
@@ -46,7 +46,7 @@ def test_lost_copy_is_found_among_equal_texts(lost):
 
 
 @pytest.mark.parametrize("pack", [list, json.dumps])
-def test_history_carries_the_posts_that_are_in_it(pack):
+def test_history_reply_carries_its_posts(pack):
     system, texts = OwnSystem(), ["oi", "um", "oi", "dois"]
     for text in texts:
         system.post("ana", "alfa", text, is_copied=False)
@@ -55,7 +55,7 @@ def test_history_carries_the_posts_that_are_in_it(pack):
     assert missing(system, "beta") == [3]
 
 
-def test_line_of_a_log_does_not_delay_the_packets_that_come_after_it():
+def test_log_line_does_not_delay_later_packets():
     events, system = [], OwnSystem()
     tap = Tap(events.append, names={"10.0.0.11": "alfa"})
     tap.logged("alfa", "printed later", system.wire.now + 60)
@@ -65,7 +65,7 @@ def test_line_of_a_log_does_not_delay_the_packets_that_come_after_it():
     assert times[-1] <= system.wire.now
 
 
-def test_chapters_are_at_elections_findings_and_kills_and_open_their_lenses():
+def test_chapters_mark_elections_findings_and_kills_and_open_their_tabs():
     events = journal_of(system_with_lost_copy())
     end = events[-1].time
     events.append(RoleEnded(role="cluster", lane="cluster", name="alfa", reason="killed", time=end + 1))

@@ -66,7 +66,7 @@ def pair():
     context.term()
 
 
-def test_request_with_an_id_a_long_reply_and_pings(pair):
+def test_request_ids_long_replies_and_pings_are_decoded(pair):
     def prepare(near, far):
         near.req_correlate, near.heartbeat_ivl, near.heartbeat_timeout, near.identity = 1, 20, 60_000, b"ana"
 
@@ -80,7 +80,7 @@ def test_request_with_an_id_a_long_reply_and_pings(pair):
     assert (reply.sender_socket, reply.request, reply.body, summary.unread) == ("ROUTER", request, b"x" * 70_000, {})
 
 
-def test_subscription_and_publication(pair):
+def test_subscription_and_publication_are_decoded(pair):
     near, far, relay = pair(zmq.SUB, zmq.XPUB, lambda near, far: near.subscribe(b"servers"))
     relay.until(lambda: far.poll(0))
     far.send_multipart([b"servers", b'{"coordinator": "s1"}'])
@@ -103,7 +103,7 @@ def test_curve_is_counted_as_encrypted(pair):
     assert (summary.unread, found) == ({"encrypted": 1}, [])
 
 
-def test_drawn_sockets_receive_what_the_model_says():
+def test_random_sockets_receive_what_the_model_predicts():
     # 200: a waiting REQ loses its peer. 256: a busy REP loses its peer. 812: a REP connects to two equal routing ids.
     counts, retries, disagreements = judge([*range(repetitions(50)), 200, 256, 812])
     assert disagreements == []

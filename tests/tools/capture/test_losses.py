@@ -39,7 +39,7 @@ def through_proxy(wire, topic):
 
 
 @pytest.mark.parametrize(("envelope", "words"), [([], "no empty frame"), ([b"ana", b""], "not match the request")])
-def test_reply_with_a_wrong_envelope_is_dropped_by_the_asker(envelope, words):
+def test_reply_with_a_wrong_envelope_is_dropped_by_the_client(envelope, words):
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "ROUTER")
     near.send(b"", b"time")
@@ -51,7 +51,7 @@ def test_reply_with_a_wrong_envelope_is_dropped_by_the_asker(envelope, words):
 
 
 @pytest.mark.parametrize(("envelope", "blamed"), [([], "ana"), ([b""], "broker")])
-def test_request_without_an_empty_frame_names_who_left_it_out(envelope, blamed):
+def test_missing_empty_frame_is_blamed_on_the_sender_that_omitted_it(envelope, blamed):
     wire = Wire()
     inner = wire.connect(ALFA, "REP", BROKER, "DEALER", 5556)[1]
     client = wire.connect(ANA, "DEALER", BROKER, "ROUTER")[0]
@@ -70,7 +70,7 @@ def test_second_reply_is_dropped():
     assert brief(wire) == [("unasked_reply", "alfa", "ana", 1)]
 
 
-def test_reply_to_a_request_that_the_capture_lacks_is_not_called_dropped():
+def test_reply_to_an_uncaptured_request_is_not_reported_as_dropped():
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "REP")
     near.send(b"", b"list")
@@ -80,7 +80,7 @@ def test_reply_to_a_request_that_the_capture_lacks_is_not_called_dropped():
 
 
 @pytest.mark.parametrize(("served", "ignored"), [(0, "beta"), (1, "alfa"), (None, "beta")])
-def test_workers_with_one_routing_id_are_told_apart_by_who_gets_an_answer(served, ignored):
+def test_workers_sharing_a_routing_id_are_distinguished_by_their_replies(served, ignored):
     wire = Wire()
     workers = [wire.connect(address, "DEALER", BROKER, "ROUTER", routing_id=b"\7\1") for address in (ALFA, BETA)]
     for near, _far in workers * 3:
@@ -93,7 +93,7 @@ def test_workers_with_one_routing_id_are_told_apart_by_who_gets_an_answer(served
     assert ("ZMQ_ROUTER_HANDOVER" in found.text) == (served is None)
 
 
-def test_routing_id_that_is_used_again_or_at_another_port_is_no_finding():
+def test_routing_id_reused_later_or_on_another_port_gives_no_finding():
     wire = Wire()
     wire.connect(ANA, "DEALER", ALFA, "ROUTER", routing_id=b"ana")[0].close()
     for port in (5555, 5556):
@@ -108,7 +108,7 @@ def test_pair_ignores_its_second_peer():
     assert brief(wire) == [("second_peer", "bia", "alfa", 1)]
 
 
-def test_reply_that_never_leaves_the_broker():
+def test_reply_stuck_in_the_broker_is_reported():
     system = System()
     system.request("ana", "alfa", "list")
     system.asking["ana"][1].sequence -= len(system.wire.packets.pop().data)
@@ -121,7 +121,7 @@ def test_xsub_that_sends_a_bare_topic_has_not_subscribed():
     assert brief(wire) == [("not_a_subscription", "ana", "alfa", 1)]
 
 
-def test_proxy_that_keeps_the_subscriptions():
+def test_proxy_that_does_not_forward_subscriptions_is_reported():
     wire = Wire()
     for address in (ALFA, BETA):
         wire.connect(address, "PUB", PROXY, "XSUB", 5557)
@@ -131,7 +131,7 @@ def test_proxy_that_keeps_the_subscriptions():
 
 
 @pytest.mark.parametrize(("closes", "pause", "count"), [(True, 0.5, 1), (False, 0.5, 1), (False, 0, 0)])
-def test_socket_for_each_publication_but_not_for_each_thread(closes, pause, count):
+def test_socket_per_publication_is_reported_but_socket_per_thread_is_not(closes, pause, count):
     system = System()
     for _message in range(10):
         near, far = system.wire.connect(ALFA, "PUB", PROXY, "XSUB", 5557)
@@ -145,7 +145,7 @@ def test_socket_for_each_publication_but_not_for_each_thread(closes, pause, coun
 @pytest.mark.parametrize(
     ("topic", "words"), [(b"", "There are two possible causes"), (b"news", "There are three possible causes")]
 )
-def test_publisher_that_sends_nothing_gets_the_causes_that_remain(topic, words):
+def test_silent_publisher_finding_lists_the_remaining_possible_causes(topic, words):
     wire = Wire()
     subscriber(wire, topic)
     (found,) = findings(idle(wire, 1))
@@ -155,7 +155,7 @@ def test_publisher_that_sends_nothing_gets_the_causes_that_remain(topic, words):
 @pytest.mark.parametrize(
     ("sockets", "expected"), [(1, ("no_publication", "ana", "alfa", 1)), (4, ("slow_joiner", "alfa", "ana", 4))]
 )
-def test_publisher_that_closes_before_the_subscription_arrives(sockets, expected):
+def test_publisher_that_closes_before_the_subscription_arrives_is_reported(sockets, expected):
     wire = Wire()
     for _socket in range(sockets):
         near, far = wire.connect(ALFA, "PUB", ANA, "SUB", 5556)
@@ -167,7 +167,7 @@ def test_publisher_that_closes_before_the_subscription_arrives(sockets, expected
 @pytest.mark.parametrize(
     ("topic", "bodies", "count"), [(b"rain", [], 0), (b"", [b'{"mm": 3}'], 1), (b"", [], 0), (b"ra", [], 0)]
 )
-def test_topic_and_body_as_two_messages(topic, bodies, count):
+def test_topic_and_body_sent_as_two_messages_are_reported(topic, bodies, count):
     wire = Wire()
     outlet = subscriber(wire, topic)
     for frame in [b"rain", *bodies] * 4:
@@ -176,7 +176,7 @@ def test_topic_and_body_as_two_messages(topic, bodies, count):
 
 
 @pytest.mark.parametrize("is_channel", [True, False])
-def test_bare_topic_is_a_mistake_for_a_channel_and_else_may_be_a_signal(is_channel):
+def test_bare_topic_is_an_error_for_a_channel_but_may_be_a_signal_otherwise(is_channel):
     wire = Wire()
     outlet = subscriber(wire, b"rain")
     near, far = wire.connect(BIA, "REQ", ALFA, "REP")
@@ -197,7 +197,7 @@ def test_bare_topic_is_a_mistake_for_a_channel_and_else_may_be_a_signal(is_chann
         ([b"100"], [b"10001", b"10002"], 0),
     ],
 )
-def test_topic_that_begins_another_one_unless_it_is_meant_as_a_prefix(topics, published, count):
+def test_topic_that_prefixes_another_is_reported_unless_intentional(topics, published, count):
     wire = Wire()
     outlet = subscriber(wire, *topics)
     for topic in published:
@@ -205,7 +205,7 @@ def test_topic_that_begins_another_one_unless_it_is_meant_as_a_prefix(topics, pu
     assert brief(wire) == [("prefix_topic", "ana", "alfa", 1)] * count
 
 
-def test_proxy_that_sends_one_publication_of_seven():
+def test_proxy_that_forwards_one_publication_in_seven_is_reported():
     wire = Wire()
     inlet, outlet = through_proxy(wire, b"news")
     for number in range(70):
@@ -214,7 +214,7 @@ def test_proxy_that_sends_one_publication_of_seven():
     assert brief(idle(wire, 2)) == [("queue_full", "proxy", "ana", 60)]
 
 
-def test_publications_that_cross_a_subscription_or_its_end_are_no_loss():
+def test_publications_racing_a_subscribe_or_unsubscribe_are_not_lost():
     wire = Wire()
     inlet, outlet = through_proxy(wire, b"news")
     inlet.send(b"news", b"too early")
@@ -227,14 +227,14 @@ def test_publications_that_cross_a_subscription_or_its_end_are_no_loss():
 
 @pytest.mark.parametrize("encode", [lambda number: b"item %d" % number, lambda number: msgpack.packb({"n": number})])
 @pytest.mark.parametrize(("run", "expected"), [(500, [("queue_full", "alfa", "ana", 500)]), (1, [])])
-def test_gap_after_a_long_run_of_numbers_is_a_full_queue(encode, run, expected):
+def test_gap_after_a_long_sequence_is_blamed_on_a_full_queue(encode, run, expected):
     wire = Wire()
     numbers = [number for number in range(1500) if number // run % 2 == 0]
     subscriber(wire, b"").write(b"".join(message(b"news", encode(number)) for number in numbers))
     assert brief(wire) == expected
 
 
-def test_gap_in_the_numbers_of_one_topic_may_be_the_share_of_another():
+def test_sequence_gap_in_one_topic_may_belong_to_another():
     wire = Wire()
     numbers = [*range(500), *range(1000, 1500)]
     subscriber(wire, b"news").write(b"".join(message(b"news", b"item %d" % number) for number in numbers))
@@ -269,14 +269,14 @@ def test_request_waits_only_while_the_programs_run(seconds, count):
     assert brief(idle(system.wire, seconds)) == [("unanswered", "ana", "beta", 1)] * count
 
 
-def test_correct_programs_that_end_one_after_the_other_get_no_finding():
+def test_correct_programs_that_exit_one_by_one_give_no_finding():
     wire = System().chat(30).wire
     end_programs(wire, 0.3)
     assert tapped(wire).summary().findings == []
 
 
 @pytest.mark.parametrize(("listens", "role"), [(True, "unknown"), (False, "client")])
-def test_collector_with_only_an_xsub_is_no_proxy(listens, role):
+def test_collector_with_only_an_xsub_is_not_a_proxy(listens, role):
     wire = Wire()
     ends = wire.connect(ALFA, "PUB", ANA, "XSUB")[::-1] if listens else wire.connect(ANA, "XSUB", ALFA, "PUB")
     ends[0].send(b"\1")
@@ -285,7 +285,7 @@ def test_collector_with_only_an_xsub_is_no_proxy(listens, role):
     assert [host.role for host in tapped(wire).summary().hosts if host.address == ANA] == [role]
 
 
-def test_capture_cut_inside_a_message_gets_one_sentence_and_keeps_its_findings():
+def test_capture_truncated_mid_message_warns_once_and_keeps_its_findings():
     wire = Wire()
     near, _far = wire.connect(ANA, "DEALER", ALFA, "REP")
     near.send(b"short")
@@ -295,7 +295,7 @@ def test_capture_cut_inside_a_message_gets_one_sentence_and_keeps_its_findings()
     assert [one.code for one in summary.findings] == ["no_delimiter"]
 
 
-def test_loss_in_a_proxy_is_dated_when_it_began():
+def test_proxy_loss_is_dated_from_its_start():
     wire = Wire()
     inlet, outlet = through_proxy(wire, b"news")
     for number in range(20):
@@ -310,7 +310,7 @@ def test_loss_in_a_proxy_is_dated_when_it_began():
 @pytest.mark.parametrize(
     ("topics", "code"), [([b"wind"], "not_forwarded"), ([], "no_subscription"), ([b"ra"], "no_publication")]
 )
-def test_proxy_whose_own_subscriptions_lack_the_topic_is_the_one_cause(topics, code):
+def test_proxy_not_subscribed_to_the_topic_is_the_only_cause(topics, code):
     wire = Wire()
     plain_proxy(wire, topics)
     assert [one.code for one in findings(idle(wire, 6))] == [code]
@@ -327,14 +327,14 @@ def test_proxy_is_blamed_for_a_missing_body_only_if_it_got_one(frames, blamed):
 
 
 @pytest.mark.parametrize(("topic", "count"), [(b"WIND", 1), (b"wind\n", 1), (b"wind2", 0)])
-def test_one_of_two_topics_spelt_unlike_the_publications(topic, count):
+def test_topic_spelled_differently_from_its_publications_is_reported(topic, count):
     wire = Wire()
     subscriber(wire, b"rain", topic).send(b"rain", b"3 mm")
     subscriber(wire, b"wind", address=BIA).send(b"wind", b"9 knots")
     assert ["the publications use “wind”" in one.text for one in findings(idle(wire, 6))] == [True] * count
 
 
-def test_refused_requests_are_no_lost_publications_and_leave_the_causes_open():
+def test_refused_requests_do_not_count_as_lost_publications():
     wire = bot_with_topics(["sala"], accepted=False)
     assert brief(wire) == []
     assert any("“sala” but received nothing" in line for line in tapped(wire).summary().unexamined)

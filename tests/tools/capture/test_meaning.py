@@ -41,7 +41,7 @@ def read(wire, **options):
     return meaning, [one for one in messages if one.pattern == "request"]
 
 
-def test_requests_are_known_by_what_they_bring_about():
+def test_requests_are_classified_by_their_effects():
     meaning, requests = read(chat())
     assert {meaning.kind(one): meaning.act(one) for one in requests} == {
         "zu": "login", "ka": "create", "mi": "list", "po": "publish",
@@ -71,13 +71,13 @@ def test_sample_stops_growing_when_it_has_enough_of_each_kind():
 
 
 @pytest.mark.parametrize("servers", [["alfa", "beta"], [{"name": "alfa"}, {"name": "beta"}]])
-def test_list_of_servers_on_their_topic_announces_nobody(servers):
+def test_server_list_on_the_servers_topic_is_not_an_announcement(servers):
     system = System()
     system.publishing["alfa"][0].send(b"servers", msgpack.packb({"x": servers}))
     assert tapped(system.wire).summary().coordinator is None
 
 
-def test_copy_on_the_topic_of_elections_announces_nobody():
+def test_replicated_copy_on_the_election_topic_is_not_an_announcement():
     system = System().chat()
     system.publishing["alfa"][0].send(b"servers", msgpack.packb({"x": "alfa", "y": "ana"}))
     assert tapped(system.wire).summary().coordinator is None

@@ -61,14 +61,14 @@ def refuse(wire, source, target, port, seconds):
         ("SUB", "", 7000, "its SUB socket to an incompatible socket on port 7000 of proxy,", "port 5558 of proxy"),
     ],
 )
-def test_sockets_that_do_not_fit_are_named_with_the_port_that_would(socket, other, port, words, cure):
+def test_incompatible_sockets_are_reported_with_the_correct_port(socket, other, port, words, cure):
     system = System()
     break_off(system.wire, socket, PROXY, other, port)
     (found,) = findings(system.chat().wire)
     assert (found.names, words in found.text, cure in found.cure) == (("novo", "proxy"), True, True)
 
 
-def test_handshake_that_a_dying_program_breaks_off_is_no_finding():
+def test_handshake_aborted_by_an_exiting_program_gives_no_finding():
     system = System()
     break_off(system.wire, "REQ", BROKER, "", 5555)
     assert codes(system.chat().wire) == []
@@ -76,7 +76,7 @@ def test_handshake_that_a_dying_program_breaks_off_is_no_finding():
 
 @pytest.mark.parametrize("is_first", [True, False])
 @pytest.mark.parametrize("sent", [greeting()[:10], greeting(), handshake("PUB")], ids=["begun", "greeted", "complete"])
-def test_publisher_that_closes_its_sockets_in_mid_handshake_has_no_wrong_socket(sent, is_first):
+def test_publisher_closing_mid_handshake_is_not_a_socket_mismatch(sent, is_first):
     system = System()
     if is_first:
         break_off(system.wire, "", PROXY, "XSUB", 5557)
@@ -90,7 +90,7 @@ def test_publisher_that_closes_its_sockets_in_mid_handshake_has_no_wrong_socket(
     assert "wrong_socket" not in codes(system.chat().wire)
 
 
-def test_port_of_a_web_server_is_no_zeromq():
+def test_web_server_port_is_reported_as_not_zeromq():
     wire = Wire()
     near, far = wire.tcp(NEW, BROKER, 8080)
     near.write(greeting()[:10])
@@ -101,14 +101,14 @@ def test_port_of_a_web_server_is_no_zeromq():
     ]
 
 
-def test_wrong_port_of_a_program_with_no_other_socket_lists_the_right_ones():
+def test_wrong_port_finding_lists_the_correct_ports():
     wire = System().wire
     refuse(wire, NEW, BROKER, 5550, 11)
     (found,) = findings(wire)
     assert found.cure.endswith("broker listens on 5555 (ROUTER), 5556 (DEALER).")
 
 
-def test_two_ends_that_both_connect():
+def test_two_ends_that_both_connect_are_reported():
     wire = Wire()
     for _round in range(3):
         refuse(wire, ALFA, BROKER, 5556, 3)
@@ -119,7 +119,7 @@ def test_two_ends_that_both_connect():
     )
 
 
-def test_port_that_refuses_for_a_short_time_is_an_open_question():
+def test_briefly_refusing_port_is_inconclusive():
     wire = System().wire
     refuse(wire, ALFA, REFERENCE, 6000, 3)
     summary = tapped(wire, names=NAMES).summary()
@@ -127,7 +127,7 @@ def test_port_that_refuses_for_a_short_time_is_an_open_question():
     assert summary.unexamined[0].startswith("Port 6000 on reference is refusing connections when the capture ends.")
 
 
-def test_address_that_never_answers():
+def test_address_that_never_answers_is_reported():
     system = System()
     system.wire.ends(ALFA, NEW, 5559)[0].write(flags=SYN)
     assert codes(system.chat(20).wire) == []
@@ -143,7 +143,7 @@ def test_crash_comes_before_the_refusals_that_it_causes():
     assert [found.code for found in tap.summary().findings] == ["exited", "refused"]
 
 
-def test_refusal_names_the_containers_that_had_the_addresses_at_the_time():
+def test_refusal_names_the_containers_that_had_those_addresses_at_the_time():
     wire, tap = System().wire, Tap(names=NAMES | {NEW: "novo"})
     refuse(wire, ALFA, NEW, 7000, 11)
     tap.feed(pcap(wire.packets))
@@ -153,7 +153,7 @@ def test_refusal_names_the_containers_that_had_the_addresses_at_the_time():
     assert [(found.code, found.names) for found in tap.summary().findings] == [("refused", (NAMES[ALFA], "novo"))]
 
 
-def test_broker_without_a_server():
+def test_broker_without_a_server_is_reported():
     wire = Wire()
     wire.connect(ANA, "REQ", BROKER, "ROUTER")[0].send(b"", b"login ana")
     wire.wait(4)
@@ -162,7 +162,7 @@ def test_broker_without_a_server():
     assert (found.code, found.names, "connect (not bind)" in found.cure) == ("no_server", ("ana", "broker"), True)
 
 
-def test_broker_without_a_client_and_the_containers_that_never_connected():
+def test_broker_without_a_client_is_reported_with_containers_that_never_connected():
     wire, tap = Wire(), Tap(names=NAMES)
     for name in ("broker", "alfa", "ana"):
         tap.started(name, BEGAN)
@@ -177,7 +177,7 @@ def test_broker_without_a_client_and_the_containers_that_never_connected():
     assert any("were seen for these containers" in sentence and "ana" in sentence for sentence in summary.unexamined)
 
 
-def test_asker_that_closes_without_waiting_blames_no_working_server():
+def test_client_that_closes_early_is_not_blamed_on_a_working_server():
     system = System()
     near, _far = system.wire.connect(ALFA, "REQ", REFERENCE, "REP", 5559)
     near.send(b"", b"bye")
@@ -186,7 +186,7 @@ def test_asker_that_closes_without_waiting_blames_no_working_server():
 
 
 @pytest.mark.parametrize(("names", "expected"), [(("um", "um"), ["same_name"]), (("um", "dois"), [])])
-def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
+def test_shared_name_is_found_without_field_names(names, expected):
     wire = Wire()
     for address, name in zip((ALFA, BETA), names, strict=True):
         wire.connect(address, "REP", BROKER, "DEALER", 5556)
@@ -207,7 +207,7 @@ def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
         (["sala"], {"has_publisher": False}, "no publisher is connected to proxy"),
     ],
 )
-def test_subscriber_that_gets_nothing(topics, options, words):
+def test_subscriber_that_receives_nothing_is_reported(topics, options, words):
     wire = bot_with_topics(topics, **options)
     wire.connect(ALFA, "REQ", REFERENCE, "REP", 5559)
     (found,) = findings(wire)
@@ -225,11 +225,11 @@ def test_subscriber_that_gets_nothing(topics, options, words):
         ([""], "x"),
     ],
 )
-def test_quiet_topic_is_no_mistake(topics, published):
+def test_quiet_topic_is_not_an_error(topics, published):
     assert codes(bot_with_topics(topics, published=published)) == []
 
 
-def test_bot_that_stops_sending_until_it_goes_on():
+def test_silent_bot_is_reported_until_it_resumes():
     system = System().chat(12)
     assert codes(without(system, "bia", 10)) == []
     assert [(found.code, found.names) for found in findings(without(system, "bia", 12))] == [("silent", ("bia",))]
@@ -249,7 +249,7 @@ def test_killed_bot_whose_connections_look_open_is_not_silent():
 
 
 @pytest.mark.parametrize("are_swapped", [False, True])
-def test_address_names_a_server_unless_another_has_had_it(are_swapped):
+def test_address_identifies_a_server_unless_it_was_reused(are_swapped):
     tap = Tap()
     for address, name in ({ALFA: "beta", BETA: "alfa"} if are_swapped else {}).items():
         tap.name(address, name)
@@ -281,7 +281,7 @@ def test_bot_that_waits_for_a_reply_is_not_silent():
 
 
 @pytest.mark.parametrize(("are_all_stopped", "expected"), [(False, ["unanswered"]), (True, [])])
-def test_capture_that_ends_as_a_server_goes_down_with_a_request(are_all_stopped, expected):
+def test_capture_ending_as_a_server_crashes_mid_request_is_reported(are_all_stopped, expected):
     system = System()
     system.request("ana", "beta", "list", answered=False)
     system.kill("beta")
@@ -290,7 +290,7 @@ def test_capture_that_ends_as_a_server_goes_down_with_a_request(are_all_stopped,
     assert codes(system.wire) == expected
 
 
-def test_bot_that_ends_while_the_others_go_on():
+def test_bot_that_exits_while_others_continue_is_reported():
     system = System().chat(12)
     for ends in (system.asking, system.listening):
         ends["bia"][0].close()
@@ -299,7 +299,7 @@ def test_bot_that_ends_while_the_others_go_on():
 
 
 @pytest.mark.parametrize(("is_restart", "expected"), [(False, ["same_name"]), (True, [])])
-def test_servers_with_one_name_but_not_one_that_came_back(is_restart, expected):
+def test_duplicate_server_names_are_reported_but_a_restart_is_not(is_restart, expected):
     system = System().chat(3)
     if is_restart:
         system.kill("beta")
@@ -311,7 +311,7 @@ def test_servers_with_one_name_but_not_one_that_came_back(is_restart, expected):
 
 
 @pytest.mark.parametrize("outcome", ["crash", "hang", "error reply"])
-def test_request_in_another_format_comes_before_its_effects(outcome):
+def test_wrong_format_finding_comes_before_its_effects(outcome):
     wire = Wire()
     good, to_good = wire.connect(BIA, "REQ", ALFA, "REP")
     good.send(b"", msgpack.packb({"op": "list"}))
@@ -329,7 +329,7 @@ def test_request_in_another_format_comes_before_its_effects(outcome):
     assert findings(wire)[0].text == "ana writes to alfa in JSON, but alfa uses MessagePack."
 
 
-def test_server_that_answers_each_client_in_its_format_is_no_finding():
+def test_server_that_answers_each_client_in_its_own_format_gives_no_finding():
     wire = Wire()
     for address, encode in ((ANA, msgpack.packb), (BIA, lambda value: json.dumps(value).encode())):
         for end in wire.connect(address, "REQ", ALFA, "REP"):
@@ -350,7 +350,7 @@ def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(he
 
 
 @pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}])
-def test_filtered_capture_of_a_correct_system_accuses_nobody(kept):
+def test_filtered_capture_of_a_correct_system_blames_nobody(kept):
     wire = System().chat(60).wire
     wire.packets = [one for one in wire.packets if kept & {*one.source, *one.target}]
     assert codes(wire) == []
@@ -358,7 +358,7 @@ def test_filtered_capture_of_a_correct_system_accuses_nobody(kept):
 
 @pytest.mark.parametrize("address", [ALFA, ANA, BROKER, PROXY])
 @pytest.mark.parametrize("end", ["source", "target"])
-def test_one_sided_capture_accuses_nobody_and_says_what_it_lacks(address, end):
+def test_one_sided_capture_blames_nobody_and_says_what_is_missing(address, end):
     wire = System().chat(60).wire
     wire.packets = [one for one in wire.packets if getattr(one, end)[0] == address]
     summary = tapped(wire).summary()

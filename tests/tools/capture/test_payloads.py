@@ -113,7 +113,7 @@ def test_field_on_which_fitting_types_disagree_keeps_its_number():
     assert decoder(text).decode(protobuf({9: 1})) == {"9": 1}
 
 
-def test_names_of_types_tell_a_request_from_a_reply():
+def test_type_names_distinguish_requests_from_replies():
     text = "message LoginRequest { string user = 1; } message LoginResponse { string status = 1; }"
     assert [decoder(text).for_pattern(pattern).decode(protobuf({1: "x"})) for pattern in ("request", "reply")] == [
         {"user": "x"},
@@ -133,7 +133,7 @@ def test_malformed_proto_file_names_its_line(text, line):
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
-def test_proto_files_of_a_folder_are_read_as_windows_saves_them(tmp_path, encoding):
+def test_proto_files_saved_on_windows_are_read(tmp_path, encoding):
     for folder in ("src", "node_modules"):
         (tmp_path / folder).mkdir()
         text = f"// relógio\r\nmessage {folder} {{\r\n\u00a0int32 clock = 1;\r\n}}\r\n"

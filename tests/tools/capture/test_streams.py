@@ -126,7 +126,7 @@ def test_any_split_of_the_file_gives_the_same_messages(sent, sizes, write):
     assert [one.frames for one in found] == sent
 
 
-def test_both_forms_of_subscription_are_read_and_are_no_messages():
+def test_both_subscription_forms_are_parsed_and_not_counted_as_messages():
     wire = Wire()
     near, _far = wire.connect(A, "SUB", B, "XPUB")
     near.write(command(b"SUBSCRIBE", b"new") + message(b"\1old") + command(b"CANCEL", b"new") + message(b"\0old"))
@@ -135,7 +135,7 @@ def test_both_forms_of_subscription_are_read_and_are_no_messages():
     assert tapped(wire).summary().messages == 0
 
 
-def test_password_of_plain_is_in_no_message():
+def test_plain_auth_password_never_appears_in_a_message():
     wire = Wire()
     near, far = wire.tcp(A, B, 5555)
     near.write(greeting(1, b"PLAIN") + command(b"HELLO", b"\3ana\6secret"))
@@ -186,12 +186,12 @@ def test_unreadable_connection_is_counted_and_the_others_are_read(begin, code):
     assert (summary.messages, summary.unread, len(summary.problems)) == (2, {code: 1}, 1)
 
 
-def test_connection_whose_beginning_is_missing_is_counted_and_not_guessed_at():
+def test_connection_with_a_missing_start_is_counted_but_not_decoded():
     summary = tapped(pcap(talk().packets[4:])).summary()
     assert (summary.messages, summary.hosts, summary.unread) == (0, [], {"midstream": 1})
 
 
-def test_lost_reply_is_a_gap_and_no_unanswered_request():
+def test_reply_missing_from_the_capture_is_a_gap_and_not_an_unanswered_request():
     wire = Wire()
     near, far = wire.connect(A, "REQ", B, "REP")
     near.send(b"", b"first")
@@ -210,7 +210,7 @@ def test_short_snap_length_is_named_as_the_cause():
 
 
 @pytest.mark.parametrize("write", [pcap, pcapng])
-def test_cut_off_or_damaged_capture_shows_what_came_before(write):
+def test_truncated_or_damaged_capture_shows_the_earlier_messages(write):
     packets = talk().packets
     whole, begin = write(packets), write(packets[:-1]).removesuffix(write([])[-16:] if write is pcapng else b"")
     for data, word in (
@@ -225,7 +225,7 @@ def test_cut_off_or_damaged_capture_shows_what_came_before(write):
 
 @SEEDED
 @given(st.lists(FRAMES, max_size=6))
-def test_size_of_a_message_is_that_of_its_frames_without_their_headers(sent):
+def test_message_size_excludes_frame_headers(sent):
     wire = Wire()
     near, _far = wire.connect(A, "PUSH", B, "PULL")
     for frames in sent:
@@ -241,7 +241,7 @@ def test_frame_longer_than_the_limit_keeps_its_beginning_and_its_size():
     assert sizes == [(zmtp.FRAME_BYTES_MAX,) * 2, (zmtp.BEGINNING_BYTES, zmtp.FRAME_BYTES_MAX + 1), (4, 4)]
 
 
-def test_port_scan_displaces_no_connection(monkeypatch):
+def test_port_scan_does_not_evict_connections(monkeypatch):
     monkeypatch.setattr(tcp, "CONNECTIONS_MAX", 20)
     monkeypatch.setattr(tcp, "ENDED_MAX", 5)
     wire = Wire()

@@ -38,7 +38,7 @@ def traffic(summary):
 
 @pytest.mark.parametrize("form", ["msgpack", "protobuf"])
 @pytest.mark.parametrize("way", WAYS, ids=" to ".join)
-def test_programs_on_one_address_are_those_on_many(read, way, form):
+def test_same_programs_are_found_on_one_address_as_on_many(read, way, form):
     system = System(form).chat(12)
     system.announce("beta")
     apart, together = read(system.wire.packets), read(moved(system.wire.packets, *way))
@@ -76,7 +76,7 @@ def test_second_machine_with_two_bots_has_two_programs(read):
     assert roles(read(moved(System().chat(12).wire.packets, "10.0.9.9", "", CLIENTS.values()))) == EXPECTED
 
 
-def test_container_that_asks_itself_or_has_two_threads_stays_one_host(read):
+def test_container_that_calls_itself_or_has_two_threads_stays_one_host(read):
     system, alfa = System().chat(), SERVERS["alfa"]
     for target, port in ((alfa, 6000), ("10.0.0.4", 5559)):
         for end in system.wire.connect(alfa, "REQ", target, "REP", port):
@@ -84,7 +84,7 @@ def test_container_that_asks_itself_or_has_two_threads_stays_one_host(read):
     assert {host.address: host.role for host in read(system.wire.packets).hosts} == ROLES
 
 
-def test_programs_without_names_or_clocks_are_joined_by_their_start(read):
+def test_programs_without_names_or_clocks_are_grouped_by_start_time(read):
     wire = Wire()
     for _bot in range(2):
         wire.wait(2)
@@ -95,7 +95,7 @@ def test_programs_without_names_or_clocks_are_joined_by_their_start(read):
     assert [host.sockets for host in read(wire.packets).hosts if host.role == "client"] == [("REQ", "SUB")] * 2
 
 
-def test_socket_that_nothing_places_is_unknown_with_its_reason(read):
+def test_unassigned_socket_is_unknown_with_a_reason(read):
     system = System().chat(12)
     system.wire.wait(1)
     for _twin in range(3):
@@ -107,7 +107,7 @@ def test_socket_that_nothing_places_is_unknown_with_its_reason(read):
     assert any("to a program: PUB:" in sentence for sentence in summary.unexamined)
 
 
-def test_socket_for_one_question_is_placed_by_a_name_in_a_numbered_field(read):
+def test_single_request_socket_is_assigned_by_a_name_in_a_numbered_field(read):
     system = System("protobuf").chat(12)
     system.wire.wait(1)
     system.clocks["beta"] += 50  # as if it had read messages that the capture lacks
@@ -137,7 +137,7 @@ def test_late_capture_has_every_message_and_role_and_marks_its_sockets(read, for
     }  # fmt: skip
 
 
-def test_late_capture_that_begins_inside_a_message_goes_on_with_the_next(read):
+def test_capture_starting_mid_message_resumes_at_the_next_one(read):
     wire = Wire()
     near, far = wire.connect("10.0.0.1", "REQ", "10.0.0.2", "REP")
     wire.packets.clear()
@@ -156,7 +156,7 @@ def test_late_capture_that_begins_inside_a_message_goes_on_with_the_next(read):
     [b"\x17\x03\x03\x00\x04abcd", struct.pack("!H", 4) + b"\x12\x34\1\0", struct.pack("!I", 3) + b"\0\3\1"],
     ids=["tls", "length of two bytes", "length of four bytes"],
 )
-def test_old_connection_of_another_protocol_is_not_taken_for_zeromq(read, segment):
+def test_old_connection_of_another_protocol_is_not_mistaken_for_zeromq(read, segment):
     wire = Wire()
     for end in wire.ends("10.0.0.1", "10.0.0.2", 443) * 5:
         end.write(segment)
@@ -175,7 +175,7 @@ def test_pipe_is_surveyed_like_a_file(read, tmp_path):
     assert piped == read(packets)
 
 
-def test_server_whose_other_sockets_are_listed_apart_is_no_client(read):
+def test_server_with_separately_listed_sockets_is_not_a_client(read):
     wire = Wire()
     lines = []
     for name in ("alfa", "beta"):

@@ -28,7 +28,7 @@ def test_client_that_retries_on_a_new_socket_has_given_up():
         ([[], []], ["In ana, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."]),
     ],
 )
-def test_relaxed_client_that_asks_again_needs_request_ids(ids, cures):
+def test_relaxed_client_that_retries_needs_request_ids(ids, cures):
     wire = Wire()
     near, far = wire.connect(ANA, "REQ", ALFA, "REP")
     for end, body in ((near, b"price"), (far, b"nine")):
@@ -38,7 +38,7 @@ def test_relaxed_client_that_asks_again_needs_request_ids(ids, cures):
     assert [found.cure for found in findings(idle(wire, 6))] == cures
 
 
-def test_request_that_a_busy_rep_has_not_answered_when_its_client_leaves_may_be_unread():
+def test_request_to_a_busy_rep_may_be_unread_when_its_client_leaves():
     wire = Wire()
     near, far = wire.connect(ANA, "DEALER", ALFA, "REP")
     for end, body in ((near, b"first"), (near, b"second"), (far, b"done")):
@@ -47,7 +47,7 @@ def test_request_that_a_busy_rep_has_not_answered_when_its_client_leaves_may_be_
     assert [one.is_doubtful for one in messages_of(wire)] == [False, True, False]
 
 
-def test_rep_that_connects_to_two_askers_with_one_routing_id_is_not_told_to_answer():
+def test_rep_connected_to_two_clients_with_one_routing_id_is_not_blamed():
     wire = Wire()
     for address in (ANA, BIA):
         near, far = wire.tcp(ALFA, address, 5555)

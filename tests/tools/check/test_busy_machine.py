@@ -81,7 +81,7 @@ def out_of_memory(recorder):
 
 @pytest.mark.parametrize("trouble", [too_busy, out_of_memory])
 @pytest.mark.parametrize("troubled_rules", [{"R3"}, {"R2"}], ids=["its own step", "an earlier step"])
-def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
+def test_rule_with_an_interrupted_step_does_not_pass(trouble, troubled_rules):
     """A reference that hangs on garbage passed R3 whenever the machine was too busy to wait for the missing reply."""
     recorder, job = CheckRecorder(StallMeter()), CheckJob("reference", Recipe(()))
 
@@ -102,9 +102,7 @@ def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
     [("10.77.0.3", 6000, ""), ("10.77.0.1", 5560, ""), ("127.0.0.1", 5560, ""), ("10.77.0.12", 5560, "clock")],
     ids=["reference by name", "unknown name", "loopback", "another copy"],
 )
-def test_request_for_the_time_that_the_reference_has_not_recorded_yet_is_no_exchange_between_copies(
-    asked, port, exchange
-):
+def test_unrecorded_time_request_to_the_reference_is_not_server_to_server_traffic(asked, port, exchange):
     network = CheckNetwork.__new__(CheckNetwork)  # without a namespace
     network._prefix = "10.77.0."
     eavesdropper = PacketSniffer(lambda packet: network.is_with_reference(packet, {5560}))
@@ -114,7 +112,7 @@ def test_request_for_the_time_that_the_reference_has_not_recorded_yet_is_no_exch
     assert eavesdropper.time_exchange(ProgramRecord(())) == exchange
 
 
-def test_program_that_spins_is_given_up_although_its_deadline_is_extended_for_ever(context):
+def test_spinning_program_times_out_despite_deadline_extensions(context):
     class Stalled(StallMeter):
         extension = property(lambda _self: time.monotonic())
 
@@ -148,7 +146,7 @@ def test_processor_time_of_a_process_is_known():
         ({"clock": 0xCB, "op": "get_time"}, "other"),
     ],
 )
-def test_number_whose_bytes_spell_a_key_is_no_message_about_the_time(fields, exchange):
+def test_number_whose_bytes_spell_a_key_is_not_a_time_message(fields, exchange):
     eavesdropper = PacketSniffer(lambda _packet: False)
     eavesdropper.on_packet(
         TcpSegment(

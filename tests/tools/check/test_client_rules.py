@@ -69,7 +69,7 @@ def test_client_without_error_handling_is_reported_as_fragile(rule):
 
 
 @pytest.mark.parametrize("year", ["2025", "2026"])
-def test_advice_about_a_lost_reply_is_given_from_the_part_in_which_clients_publish(year):
+def test_lost_reply_advice_starts_with_the_part_where_clients_publish(year):
     results = [{v.rule: v.result for v in judged("client", FRAGILE["C13"](), year, part)} for part in (1, 2)]
     assert [result.get("C13") for result in results] == [None, "fragile"]
 
@@ -122,7 +122,7 @@ def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_rec
     ],
     ids=["Python", "Node.js", "Java", "Go", "no error", "no output"],
 )
-def test_error_of_a_program_is_found_in_what_it_printed(screen, error):
+def test_program_error_is_found_in_its_output(screen, error):
     assert last_error(screen) == (screen.splitlines()[0] if error is None else error)
 
 
@@ -137,7 +137,7 @@ def test_topic_of_a_publication_is_its_first_frame():
     assert topic_of(GOOD.messages("proxy", sent=False)[0]) in GOOD.topics()
 
 
-def test_wrong_verdict_quotes_the_demand_and_the_part_of_its_edition():
+def test_failed_verdict_quotes_the_requirement_and_its_edition_part():
     demands = [
         next(v.demand for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6") for year in ("2025", "2026")
     ]
@@ -152,5 +152,5 @@ def test_rules_of_later_parts_are_not_judged():
     assert not {"C4", "C5", "C6", "C7"} & {verdict.rule for verdict in verdicts}
 
 
-def test_names_of_fields_are_free_in_an_edition_that_does_not_give_them():
+def test_any_field_names_are_allowed_if_the_edition_does_not_specify_them():
     assert not [verdict for verdict in judged("client", BROKEN["C2"](), "2026") if verdict.result == "wrong"]

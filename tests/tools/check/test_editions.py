@@ -18,7 +18,7 @@ def own(tmp_path, text, encoding="utf-8"):
 
 
 @pytest.mark.parametrize("name", BUILT_IN)
-def test_built_in_edition_has_every_demand_in_both_languages_with_its_numbers(name):
+def test_built_in_edition_has_every_numbered_requirement_in_both_languages(name):
     edition = read_edition(name)
     assert sorted(edition.parts) == [1, 2, 3, 4, 5]
     for key, demand in edition.demands.items():
@@ -26,7 +26,7 @@ def test_built_in_edition_has_every_demand_in_both_languages_with_its_numbers(na
         assert "{" not in edition.sentence(key)
 
 
-def test_part_keeps_only_the_demands_that_are_due():
+def test_part_keeps_only_the_requirements_that_are_due():
     assert "clock-send" in read_edition("2026", 3).demands
     assert "clock-send" not in read_edition("2025", 3).demands
     assert "election" not in read_edition("2026", 3).demands
@@ -39,7 +39,7 @@ def test_citation_names_edition_part_and_number():
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_own_file_changes_only_what_it_names(tmp_path, encoding):
+def test_custom_edition_overrides_only_what_it_lists(tmp_path, encoding):
     text = 'based_on = 2026\r\nwithout = ["proxy"]\r\n[numbers]\r\nburst = 5\r\n[demands.election]\r\npart = 5\r\n'
     edition = read_edition(own(tmp_path, text, encoding))
     assert (edition.name, edition.numbers.burst, edition.numbers.channels) == ("2027", 5, 5)
@@ -72,7 +72,7 @@ def test_copy_of_a_built_in_file_is_the_same_edition(tmp_path):
         ("\nbased_on = ", 2, ""),
     ],
 )
-def test_own_file_that_cannot_be_meant_is_refused_with_its_line_and_cause(tmp_path, text, line, cause):
+def test_invalid_custom_edition_is_refused_with_its_line_and_cause(tmp_path, text, line, cause):
     with pytest.raises(EditionError, match=rf"2027\.toml:{line}: .*{cause}"):
         read_edition(own(tmp_path, text))
 
@@ -89,7 +89,7 @@ def listed(*words):
     return subprocess.run(command, capture_output=True, encoding="utf-8", check=True).stdout
 
 
-def test_list_has_the_rules_about_systems_with_the_demand_of_each_edition():
+def test_list_shows_system_rules_with_each_editions_requirement():
     assert "  P17 Bots print what they receive" in listed()
     rows = {row["rule"]: row for row in json.loads(listed("--json"))["rules"]}
     assert {f"P{number}" for number in range(1, 34)} < set(rows)
@@ -100,6 +100,6 @@ def test_list_has_the_rules_about_systems_with_the_demand_of_each_edition():
     assert (old.split(",")[0].strip(), new.split(",")[0].strip()) == ("Assignment 2025", "Assignment 2026")
 
 
-def test_edition_with_an_empty_name_has_that_of_its_file(tmp_path):
+def test_edition_with_an_empty_name_uses_its_file_name(tmp_path):
     (tmp_path / "2027.toml").write_text('based_on = "2026"\nname = ""\n')
     assert read_edition(str(tmp_path / "2027.toml")).name == "2027"

@@ -80,7 +80,7 @@ def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypa
         ("SERDE=MSGPACK node main.js", ("-c", "SERDE=MSGPACK node main.js")),
     ],
 )
-def test_command_is_read_as_a_student_means_it(line, words):
+def test_student_command_is_parsed_as_intended(line, words):
     found = split_command(line)
     assert (found[1:] if words[0] == "-c" else found) == words
 
@@ -104,7 +104,7 @@ def test_script_from_windows_can_run_in_the_copy(tmp_path):
     assert runnable_command(["mvnw.cmd", "compile"], copy, system_environment()) == ["./mvnw", "compile"]
 
 
-def test_programs_do_not_get_the_libraries_of_the_packaged_program(monkeypatch):
+def test_programs_do_not_inherit_the_standalone_executables_libraries(monkeypatch):
     monkeypatch.setattr(sys, "_MEIPASS", "/tmp/_MEI1", raising=False)
     monkeypatch.setenv("_PYI_ARCHIVE_FILE", "coreto")
     for ours, theirs in (("/tmp/_MEI1:/opt/zmq", "/opt/zmq"), ("/tmp/_MEI1", None)):
@@ -121,7 +121,7 @@ def test_programs_do_not_get_the_libraries_of_the_packaged_program(monkeypatch):
         ('run = "x"\ntype = [["Nome"]]', "at least one answer"),
     ],
 )
-def test_check_toml_that_cannot_be_meant_is_refused_with_its_line(tmp_path, text, cause):
+def test_invalid_check_toml_is_refused_with_its_line(tmp_path, text, cause):
     (tmp_path / "check.toml").write_text(f"[client]\n{text}\n")
     with pytest.raises(SubmissionError, match=cause):
         read_submission(tmp_path)

@@ -38,7 +38,7 @@ def zipped(path, files):
     return path
 
 
-def test_groups_are_folders_and_archives_and_the_rest_is_named(tmp_path):
+def test_folders_and_archives_are_groups_and_other_files_are_reported(tmp_path):
     for name in ("g10", "g2", "__MACOSX"):
         (tmp_path / name).mkdir()
     for name in ("g2.zip", "ana.tar.gz", "bia.rar", "list.pdf", ".DS_Store", "._g2.zip"):
@@ -61,7 +61,7 @@ def test_project_is_found_in_a_zip_in_a_folder_beside_the_teachers_skeleton(tmp_
 
 
 @pytest.mark.parametrize(("part", "used"), [(None, "parte3"), (2, "parte2")])
-def test_folder_of_the_part_or_else_the_last_is_used(tmp_path, part, used):
+def test_matching_part_folder_is_used_or_else_the_last_one(tmp_path, part, used):
     archive = zipped(tmp_path / "g.zip", {f"parte{number}/compose.yaml": COMPOSE for number in (1, 2, 3)})
     assert open_project(archive, tmp_path / "scratch", part).compose.parent.name == used
 
@@ -101,13 +101,13 @@ TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
         ({"x-submissions/x-g1/compose.yaml": COMPOSE, "x-submissions/x-g2/compose.yaml": COMPOSE}, "x-g1 x-g2"),
     ],
 )  # fmt: skip
-def test_class_is_found_however_it_was_packed_and_one_group_stays_one(tmp_path, files, names):
+def test_class_is_found_in_any_packaging_and_a_group_is_not_split(tmp_path, files, names):
     opened = open_class(zipped(tmp_path / "class.zip", files), tmp_path / "scratch", print)
     assert [one.name for one in find_hand_ins(opened)[0]] == names.split()
 
 
 @pytest.mark.parametrize("other", ["anexo.zip", "relatorio.zip", "slides.rar", "video.tar"])
-def test_archive_with_the_project_is_opened_whatever_lies_beside_it(tmp_path, other):
+def test_project_archive_is_opened_regardless_of_neighbouring_files(tmp_path, other):
     (tmp_path / "g1").mkdir()
     (tmp_path / "g1/projeto.zip").write_bytes(PROJECT)
     (tmp_path / "g1" / other).write_bytes(ESSAY if other.endswith("zip") else b"?")
@@ -115,13 +115,13 @@ def test_archive_with_the_project_is_opened_whatever_lies_beside_it(tmp_path, ot
 
 
 @pytest.mark.parametrize("name", ["/out", "\\out", "//host/out", "../out", "a/../../out", "..\\out", "C:/out"])
-def test_entry_that_leads_outside_is_refused(tmp_path, name):
+def test_archive_path_traversal_is_refused(tmp_path, name):
     with pytest.raises(ArchiveError, match="points outside"):
         unpack(zipped(tmp_path / "g.zip", {name: "x"}), tmp_path / "in")
     assert not (tmp_path / "out").exists()
 
 
-def test_link_in_an_archive_is_left_out_and_named(tmp_path):
+def test_link_in_an_archive_is_skipped_and_reported(tmp_path):
     link = zipfile.ZipInfo("link")
     link.external_attr = 0o120777 << 16
     assert unpack(zipped(tmp_path / "g.zip", {link: ".."}), tmp_path / "in") == ["link"]
@@ -167,7 +167,7 @@ def check_class(tmp_path, monkeypatch):
 
 
 @pytest.mark.expects_crash("RuntimeError")
-def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_class, tmp_path):
+def test_no_group_aborts_the_class_run_and_unchecked_groups_get_no_grade(check_class, tmp_path):
     groups = check_class()
     rows = list(csv.DictReader(io.StringIO(tables.folder_csv(groups, {"P9": 2.0, "P5": 0.5}))))
     assert [(row["group"], row["wrong"], row["points"]) for row in rows] == [
@@ -185,7 +185,7 @@ def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_cl
     assert "Assignment 2026, part 1" in (tmp_path / "out" / groups[0].page).read_text("utf-8")
 
 
-def test_loose_uploads_are_one_project_and_rival_projects_get_no_grade(check_class, tmp_path):
+def test_loose_uploads_are_one_project_and_competing_projects_get_no_grade(check_class, tmp_path):
     download = tmp_path / "class"
     for number, name in enumerate(("compose-1.yaml", "server.py", *(f"{name}.txt" for name in "abcdef")), 90):
         (download / f"ana_11_{number}_{name}").write_text("no-login")
@@ -210,7 +210,7 @@ def test_second_run_repeats_only_what_changed_or_did_not_run(check_class, tmp_pa
 
 
 @pytest.mark.expects_crash("RuntimeError")
-def test_number_of_members_reaches_its_group_and_repeats_no_other(check_class, tmp_path, capsys):
+def test_changing_a_groups_member_count_reruns_only_that_group(check_class, tmp_path, capsys):
     check_class()
     (tmp_path / "members.toml").write_text('good = 3\n"no one" = 2')
     check_class(str(tmp_path / "members.toml"))
@@ -237,7 +237,7 @@ def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path
         read_record(path)
 
 
-def test_system_that_did_not_run_has_a_score_for_gradescope_that_says_it_is_incomplete():
+def test_system_that_did_not_run_gets_an_incomplete_gradescope_score():
     report = judge(Record(edition=read_edition("2026"), error_text="No image."))
     data = json.loads(formats.gradescope(report, {"P1": 1.0}))
     assert (data["score"], "incomplete" in data["output"]) == (0, True)

@@ -53,6 +53,6 @@ def test_field_names_that_a_client_reads_are_inferred_from_its_output():
 
 
 @pytest.mark.parametrize("status", ["denied", "refused", "negado", "NOT_FOUND", "rejected", "erro"])
-def test_status_that_the_tap_takes_for_a_refusal_is_one_for_a_program_too(status):
+def test_tap_and_program_checker_agree_on_refusal_statuses(status):
     reply = ProgramMessage(time=0, hop="broker", sent=True, frames=(msgpack.packb({"data": {"status": status}}),))
     assert (says("refusal", status), outcome_of(body_of(reply))) == (True, False)

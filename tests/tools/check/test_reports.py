@@ -101,7 +101,7 @@ def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
 
 
 @pytest.mark.parametrize(("result", "points"), [("ok", 3), ("fragile", 3), ("differs", 3), ("wrong", 0)])
-def test_only_a_wrong_costs_points(report, result, points):
+def test_only_a_failed_rule_costs_points(report, result, points):
     assert grade_of({"C6": result}, {"C6": 3.0}).points == points
     one = replace(report, verdicts=tuple(replace(one, result=result) for one in report.verdicts if one.rule == "C6"))
     assert json.loads(gradescope(one, {"C6": 3.0}))["score"] == points
@@ -113,14 +113,14 @@ def test_junit_is_well_formed_whatever_a_program_printed():
     assert (suite.get("errors"), suite[0][0].get("message")) == ("1", '?[2J "?" & ?')
 
 
-def test_cells_of_a_table_stay_text_and_open_in_a_brazilian_spreadsheet():
+def test_table_cells_are_escaped_and_open_in_a_brazilian_spreadsheet():
     rows = [("=1+1", " @x", "a;\x1b", 1.5, None)]
     assert table_csv(rows) == "'=1+1,' @x,a;?,1.5,\n"
     assert table_csv(rows, excel=True) == "\ufeff'=1+1;' @x;\"a;?\";1,5;\r\n"
 
 
 @pytest.mark.parametrize("text", ["", "C6 = nan", "C6 = -1", "C6 = 0", "C99 = 1", "C6 = 1\nc6 = 2", "C6 = true"])
-def test_weights_that_cannot_be_meant_are_refused(tmp_path, text):
+def test_invalid_weights_are_refused(tmp_path, text):
     (tmp_path / "points.toml").write_text(text)
     with pytest.raises(FormatError, match=r"points\.toml"):
         read_weights(str(tmp_path / "points.toml"))

@@ -40,7 +40,7 @@ def checks(request):
 
 
 @pytest.mark.parametrize("case", marked(RIGHT, FURTHER, but=IN_CI), ids=str)
-def test_program_that_follows_the_assignment_in_its_own_way_is_never_wrong(checks, case):
+def test_unusual_but_correct_program_never_fails(checks, case):
     report = checks[str(case)].result()
     assert failures(report) == case.expected, story(report)
     assert report.count("ok") + report.count("fragile"), story(report)

@@ -3,7 +3,7 @@
 from coreto.tools.check.programs.stand_ins import StandInReference
 
 
-def test_heartbeat_that_was_on_its_way_does_not_list_a_killed_server_again():
+def test_in_flight_heartbeat_does_not_relist_a_killed_server():
     reference = StandInReference(None, [], None)
 
     def listed_after(service):

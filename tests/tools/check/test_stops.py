@@ -20,12 +20,12 @@ def with_exit(record, name, time):
     return msgspec.structs.replace(record, entries=entries)
 
 
-def test_what_the_check_kills_and_stops_is_no_stop_of_the_system():
+def test_kills_and_stops_by_the_checker_do_not_count_as_system_stops():
     record = recorded("", part=2)
     assert judge(record).stops == ()
 
 
-def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
+def test_exit_is_reported_with_its_last_lines_and_the_preceding_kill():
     record = recorded("", part=3)
     kill = next(act for act in record.actions if act.kind == "kill")
     (stop,) = judge(with_exit(record, "b1", kill.time + 0.01)).stops
@@ -33,7 +33,7 @@ def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
     assert stop.lines[-1] == "KeyError: 'x'"
 
 
-def test_bot_that_sends_nothing_more_has_stopped_unless_the_recording_has():
+def test_silent_bot_counts_as_stopped_unless_the_recording_ended():
     record = recorded("", part=2)
     later = TapInput("tick", max(entry.time for entry in record.entries) + 60)
     record = msgspec.structs.replace(record, entries=[*record.entries, later], actions=[])
@@ -41,9 +41,7 @@ def test_bot_that_sends_nothing_more_has_stopped_unless_the_recording_has():
     assert judge(msgspec.structs.replace(record, is_cut_short=True)).stops == ()
 
 
-def test_report_begins_with_the_reading_and_what_stopped_and_shows_each_wrong_with_its_picture_and_fix(
-    tmp_path, capsys
-):
+def test_report_starts_with_the_reading_and_stops_then_shows_each_failure_with_picture_and_fix(tmp_path, capsys):
     record = recorded("bot-deaf-clock", part=3)
     kill = next(act for act in record.actions if act.kind == "kill")
     (tmp_path / "system.record").write_bytes(encode_record(with_exit(record, "b1", kill.time + 0.01)))

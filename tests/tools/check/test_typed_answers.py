@@ -32,7 +32,7 @@ MENU = "1 - Entrar em um canal\n2 - Mensagem privada\n3 - Publicar mensagem\n0 -
         ("Qual é a senha? ", "write", None),
     ],
 )
-def test_common_question_of_a_chat_program_is_answered_by_the_check(screen, goal, typed):
+def test_checker_answers_common_chat_program_prompts(screen, goal, typed):
     assert Typist((), WORDS).reply(screen, goal, "oi") == typed
 
 
@@ -44,7 +44,7 @@ def test_answers_from_the_file_are_typed_in_order_and_the_last_one_is_repeated()
 
 @pytest.mark.parametrize("shape", ["{}. {}", "[{}] {}", "{} - {}"])
 @pytest.mark.parametrize(("goal", "number"), [("users", 1), ("write", 3), ("join", 4)])
-def test_option_is_found_behind_the_words_that_another_thread_printed(shape, goal, number):
+def test_option_is_found_after_another_threads_output(shape, goal, number):
     names = ("Listar usuários", "Criar canal", "Publicar em canal", "Inscrever em canal")
     lines = [shape.format(place, name) for place, name in enumerate(names, 1)]
     lines[number - 1] = f"\n[Receptor] relógio 1040{lines[number - 1]}\n"

@@ -16,7 +16,7 @@ def explanation(lines):
     return output.explanation()
 
 
-def test_buildkit_shows_the_failed_step_without_the_others_and_the_summary():
+def test_buildkit_output_shows_only_the_failed_step():
     mixed = [line for text in COMPILER for line in (f"#7 1.25 {text}", "#8 0.5 error of no importance")]
     summary = ["#8 CANCELED", "------", *(f"{n} | COPY . ." for n in range(20)), "ERROR: failed to solve"]
     lines = ["#7 [3/3] RUN mvn", "#8 [2/2] RUN other", *mixed, "#7 ERROR: exit code: 1", *summary]

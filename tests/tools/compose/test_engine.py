@@ -40,7 +40,7 @@ def install(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("code", CLIENTS)
-def test_each_lack_has_its_own_sentence(code, install):
+def test_each_missing_engine_feature_has_its_own_message(code, install):
     if CLIENTS[code]:
         install("docker", CLIENTS[code])
     with pytest.raises(EngineError) as error:
@@ -86,7 +86,7 @@ def test_podman_without_a_working_compose_says_which_part_is_missing(install, co
         Engine.find()
 
 
-def test_client_gets_no_variable_that_it_does_not_need(install, monkeypatch):
+def test_engine_client_gets_only_the_variables_it_needs(install, monkeypatch):
     install("docker", f"""[ $1 = show ] && echo "$MARK/$COMPOSE_FILE/$DOCKER_CONTEXT" || echo '{json.dumps(DOCKER)}'""")
     for name in ("MARK", "COMPOSE_FILE", "DOCKER_CONTEXT"):
         monkeypatch.setenv(name, "set")

@@ -25,21 +25,21 @@ def archive(**contents):
     return io.BytesIO(stream.getvalue())
 
 
-def test_small_files_and_a_missing_path_are_whole():
+def test_small_files_and_a_missing_path_count_as_complete():
     assert read_archive(archive(a=b"1", b=b"2" * 100), "/") == Files({"/a": b"1", "/b": b"2" * 100}, is_whole=True)
     assert read_archive(io.BytesIO(), "/") == Files({}, is_whole=True)
 
 
-def test_big_file_keeps_its_ends_and_the_next_file_is_read():
+def test_big_file_keeps_its_start_and_end_and_the_next_file_is_read():
     read = read_archive(archive(log=b"head" + b"x" * 999 + b"tail", texts=b"stored"), "/data")
     assert read == Files({"/data/log": b"headtail", "/data/texts": b"stored"}, is_whole=False)
 
 
-def test_too_many_bytes_cut_the_largest_file():
+def test_exceeding_the_byte_limit_truncates_the_largest_file():
     read = read_archive(archive(a=b"a" * 90, b=b"b" * 100, texts=b"t" * 20), "/")
     assert read == Files({"/a": b"a" * 90, "/b": b"b" * 8, "/texts": b"t" * 20}, is_whole=False)
 
 
-def test_too_many_files_and_a_broken_stream_are_not_whole():
+def test_too_many_files_or_a_broken_stream_count_as_incomplete():
     assert not read_archive(archive(**dict.fromkeys("abcdef", b"")), "/").is_whole
     assert not read_archive(io.BytesIO(archive(a=b"a" * 90).read(550)), "/").is_whole

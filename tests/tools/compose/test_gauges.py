@@ -25,7 +25,7 @@ def test_clock_ignores_a_late_reading_and_follows_a_step_in_both_directions():
 
 
 @pytest.mark.parametrize(("free", "per_second"), [(50 * GIB, 150 * MIB), (50 * GIB, 3 * GIB), (GIB, 20 * MIB)])
-def test_writing_loop_is_stopped_with_seconds_to_spare(free, per_second):
+def test_disk_filling_loop_is_stopped_with_seconds_to_spare(free, per_second):
     disk, now, reserve = DiskWatch(), 0.0, min(2 * GIB, free // 4)
     while not disk.is_nearly_full(left := int(free - now * per_second), now):
         now += 0.5

@@ -23,7 +23,7 @@ def test_burst_keeps_its_first_and_last_lines(language):
     assert throttle.flush(9.0) == []
 
 
-def test_held_lines_come_before_the_next_second_and_none_is_called_lost():
+def test_buffered_lines_come_before_the_next_second_and_are_not_reported_as_lost():
     throttle = Throttle()
     burst(throttle, 202)
     assert throttle.add_line("next", 8.1) == [("200", 7.5), ("201", 7.5), ("next", 8.1)]

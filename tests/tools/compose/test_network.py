@@ -31,13 +31,13 @@ def created(engine, folder):
     return engine.commands
 
 
-def test_dockers_bridge_has_no_way_out_and_no_address(tmp_path):
+def test_docker_bridge_has_no_external_route_or_address(tmp_path):
     network, _visitor = created(Noting(EngineTraits()), tmp_path)
     wanted = {"--internal", "--opt=com.docker.network.bridge.inhibit_ipv4=true", "--ip-range=172.28.5.0/24"}
     assert wanted <= set(network.split())
 
 
-def test_podman_as_root_gets_a_wall_or_runs_nothing(tmp_path):
+def test_rootful_podman_runs_only_behind_a_firewall(tmp_path):
     network, _visitor, wall, _look = created(Noting(EngineTraits(name="Podman")), tmp_path)
     assert ("--internal" in network, "inhibit_ipv4" in network) == (True, False)
     assert ("flags owner" in wall, 'iifname "corun-0" drop' in wall) == (True, True)

@@ -11,7 +11,7 @@ from coreto.tools.compose.plan import ProjectLimits, RunPlan
 from tests.tools.compose.planning import bind, planned, written
 
 
-def test_settings_that_are_not_kept_are_replaced_by_ours(tmp_path):
+def test_unsupported_settings_are_replaced_by_ours(tmp_path):
     theirs = {
         "command": ["serve"], "restart": "always", "pull_policy": "always", "ports": [{"target": 80}],
         "logging": {"driver": "syslog"}, "labels": {"coreto.run": "other"}, "pids_limit": -1, "dns": ["192.0.2.1"],
@@ -35,7 +35,7 @@ def test_project_may_lower_its_memory_but_not_raise_it(tmp_path, asked, mib):
     assert [service["mem_limit"] for service in services.values()] == [mib << 20] * 2
 
 
-def test_networks_volumes_and_secrets_are_the_runs_own(tmp_path):
+def test_networks_volumes_and_secrets_are_private_to_the_run(tmp_path):
     top = {
         "networks": {"default": {"name": "of-the-user", "external": True}},
         "volumes": {"data": {"name": "of-the-user"}},
@@ -47,11 +47,11 @@ def test_networks_volumes_and_secrets_are_the_runs_own(tmp_path):
     assert file["configs"] == {"text": {"content": "a"}}
 
 
-def test_no_dollar_is_left_for_compose_to_fill_in(tmp_path):
+def test_plan_leaves_no_variables_for_compose_to_interpolate(tmp_path):
     assert written(planned(tmp_path, a={"command": "echo ${MARK}"}))["services"]["a"]["command"] == "echo $${MARK}"
 
 
-def test_built_image_never_gets_the_name_of_one_of_the_users(tmp_path):
+def test_built_image_never_overwrites_a_users_image(tmp_path):
     built = {"image": "python:3.12", "build": {"context": str(tmp_path.resolve())}}
     plan = planned(tmp_path, a=built, b={"image": "python:3.12"})
     ((image, services),) = plan.builds.items()
@@ -103,7 +103,7 @@ def test_links_are_resolved_once_before_a_container_can_change_them(tmp_path):
     assert file["services"]["a"]["volumes"][0]["source"] == file["secrets"]["s"]["file"] == str(top / "data")
 
 
-def test_containers_are_limited_in_number_and_none_takes_anothers_name(tmp_path):
+def test_container_count_is_limited_and_names_are_unique(tmp_path):
     for count in (0, 26):
         with pytest.raises(ComposeError, match=f"has {count} containers"):
             planned(tmp_path, a={"scale": count})
@@ -125,7 +125,7 @@ def test_fixed_address_keeps_the_range_of_the_others(tmp_path):
     assert plan.networks() == {"default": [pool]}
 
 
-def test_nothing_is_asked_of_an_engine_that_it_cannot_do(tmp_path):
+def test_plan_uses_only_features_that_the_engine_supports(tmp_path):
     services = {"a": {"depends_on": {"b": {"condition": "service_healthy"}}}, "b": {}}
     assert written(planned(tmp_path, **services))["services"]["a"]["depends_on"]["b"]["condition"] == "service_healthy"
     assert written(planned(tmp_path, **services), held=["b"])["services"]["a"]["depends_on"] == {}

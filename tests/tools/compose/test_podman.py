@@ -22,12 +22,12 @@ def test_only_lookups_of_the_projects_names_are_removed(size):
     assert b"".join(sieve.feed(stream[at : at + size]) for at in range(0, len(stream), size)) == HEADER + kept
 
 
-def test_stamps_between_the_pieces_of_a_line_go_and_the_programs_own_stay():
+def test_podman_timestamps_inside_a_line_are_removed_and_the_programs_are_kept():
     stamp, own = "2026-03-01T12:00:00.123456789-03:00 ", "2026-03-01T12:00:00.123Z "
     assert without_inner_stamps(f"{stamp}at {own}half{stamp} whole{stamp}") == f"{stamp}at {own}half whole"
 
 
-def test_second_reading_of_a_log_gives_the_lines_that_were_not_followed():
+def test_second_log_read_returns_the_missed_lines():
     stamps = [f"2026-03-01T12:00:00.00000000{digit}Z" for digit in range(5)]
     followed = FollowedLines()
     assert all(map(followed.note, [stamps[1], stamps[3], "Error:"]))

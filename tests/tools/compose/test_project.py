@@ -85,14 +85,14 @@ def read(engine, tmp_path):
     ("setting", "top", "named"),
     [*((one, "", named) for one, named in REFUSED.items()), *((*two, named) for two, named in REFUSED_BESIDE.items())],
 )
-def test_setting_that_reaches_the_machine_is_refused_by_name(read, setting, top, named):
+def test_setting_that_exposes_the_host_is_refused_by_name(read, setting, top, named):
     anchor = "x-hidden: &hidden {env_file: ../beside}\n" if "*hidden" in setting else ""
     with pytest.raises(RefusedError) as refusal:
         read(f"{anchor}services:\n  web:\n    image: one\n    {setting}\n{top}\n")
     assert [named in sentence for sentence in refusal.value.sentences] == [True]
 
 
-def test_override_file_is_read_and_judged(read):
+def test_override_file_is_read_and_validated(read):
     (read.folder / "compose.override.yml").write_text("services: {a: {ports: !reset [], privileged: true}}")
     with pytest.raises(RefusedError, match="a: `privileged`"):
         read(PLAIN)
@@ -121,7 +121,7 @@ services:
     ],
     ids=["bom", "utf-16", "no-break spaces", "tabs between words"],
 )
-def test_file_as_people_save_it_reads_like_a_clean_one(read, saved):
+def test_file_saved_by_common_editors_parses_like_a_clean_one(read, saved):
     assert read(saved)["services"]["a"]["environment"] == {"WORD": "ação"}
 
 
@@ -143,14 +143,14 @@ BILLIONS = "x-0: &a0 [1, 1]\n" + "".join(f"x-{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n
     ],
     ids=range(9),
 )
-def test_invalid_file_gets_one_sentence(read, text, reason):
+def test_invalid_file_gives_a_one_sentence_error(read, text, reason):
     with pytest.raises(ComposeError, match=reason) as error:
         read(text)
     assert "\n" not in str(error.value)
     assert str(read.folder) not in str(error.value)
 
 
-def test_plan_keeps_the_names_that_programs_use_and_none_of_the_users_images(read):
+def test_plan_keeps_service_names_but_not_the_users_image_names(read):
     text = """
 services:
   server: {build: ., image: "python:3.12", deploy: {replicas: 2}}
@@ -177,7 +177,7 @@ def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
-def test_copy_keeps_links_inside_the_copy_and_refuses_one_that_leads_out(tmp_path):
+def test_copy_keeps_internal_links_and_refuses_external_ones(tmp_path):
     folder = tmp_path.resolve() / "project"
     (folder / "venv/bin").mkdir(parents=True)
     (folder / "venv/pyvenv.cfg").touch()
@@ -194,7 +194,7 @@ def test_copy_keeps_links_inside_the_copy_and_refuses_one_that_leads_out(tmp_pat
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
-def test_where_no_link_can_be_made_its_end_is_copied(tmp_path, monkeypatch):
+def test_link_target_is_copied_if_links_are_unsupported(tmp_path, monkeypatch):
     folder = tmp_path.resolve() / "project"
     (folder / "data").mkdir(parents=True)
     (folder / "data/file").write_text("text")

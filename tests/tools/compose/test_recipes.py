@@ -57,7 +57,7 @@ def test_each_value_is_one_argument_and_none_comes_from_the_environment(jobs_of)
     "mount",
     ["type=cache,target=/c", "id=pip,type=cache,target=/c", '"target=/c,type=cache,id=pip"', "type=cache,\\\ndst=/c"],
 )
-def test_cache_mount_gets_an_id_of_the_project(jobs_of, mount):
+def test_cache_mount_gets_a_project_specific_id(jobs_of, mount):
     (job,) = jobs_of("buildah", a={"text": f"FROM base\nRUN --mount={mount} --mount=type=secret,id=s true\n"})
     assert re.fullmatch("coreto-[0-9a-f]{16}-[0-9a-f]{8} s", " ".join(re.findall(r"id=([\w-]+)", dockerfile(job))))
     assert "=/c" in dockerfile(job)
@@ -91,7 +91,7 @@ def test_image_of_another_service_is_built_first_and_found_by_our_name(jobs_of, 
     assert (dockerfile(job), job.base_images, base.base_images) == (f"FROM {base.image}\n", {base.image}, set())
 
 
-def test_image_named_like_its_own_base_is_no_base_of_the_others(jobs_of):
+def test_image_named_like_its_own_base_is_not_used_as_a_base_for_others(jobs_of):
     assert [dockerfile(job) for job in jobs_of(a={"image": "base"}, b={})] == ["FROM base\n"] * 2
 
 
@@ -103,6 +103,6 @@ def test_image_named_like_its_own_base_is_no_base_of_the_others(jobs_of):
         ({"a": {"build": {"secrets": [{"source": "s"}]}}}, "a cannot be built. Docker is building without BuildKit"),
     ],
 )
-def test_build_that_cannot_work_gets_one_sentence_before_it_starts(jobs_of, services, reason):
+def test_impossible_build_gives_a_one_sentence_error_before_starting(jobs_of, services, reason):
     with pytest.raises(ComposeError, match=reason):
         jobs_of("classic", **services)

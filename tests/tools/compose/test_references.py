@@ -48,13 +48,13 @@ def given_to_compose(tmp_path):
         "include: [{path: [compose.yaml, compose.yaml]}]",
     ],
 )
-def test_path_that_leads_out_is_refused_wherever_it_stands(given_to_compose, text):
+def test_path_outside_the_project_is_refused_in_any_field(given_to_compose, text):
     with pytest.raises(RefusedError):
         given_to_compose(text)
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
-def test_dots_after_a_link_count_by_their_letters(given_to_compose):
+def test_dot_dot_after_a_link_is_resolved_lexically(given_to_compose):
     (given_to_compose.folder / "link").symlink_to("sub/deep")
     with pytest.raises(RefusedError):
         given_to_compose("services: {a: {env_file: link/../../beside}}")
@@ -73,6 +73,6 @@ def test_compose_gets_the_paths_that_were_checked(given_to_compose):
     "setting",
     ["environment: {ENV_FILE: /app/.env, include: /usr/include}", "command: [curl, a/b?c=1]", "env_file: !reset null"],
 )
-def test_words_that_name_no_file_are_left_alone(given_to_compose, setting):
+def test_non_path_values_are_left_alone(given_to_compose, setting):
     text = f"services:\n  a:\n    {setting}\n"
     assert given_to_compose(text) == text

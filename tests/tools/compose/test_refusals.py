@@ -85,7 +85,7 @@ def folder(tmp_path):
         *(({"services": {}, kind: {"own": item}}, named) for kind, item, named in REFUSED_BESIDE),
     ],
 )
-def test_setting_that_reaches_the_machine_is_refused_by_name(folder, model, named):
+def test_setting_that_exposes_the_host_is_refused_by_name(folder, model, named):
     with pytest.raises(RefusedError) as refusal:
         check_settings(placed(model, folder), folder)
     assert [named in sentence.replace(os.sep, "/") for sentence in refusal.value.sentences] == [True]
@@ -98,7 +98,7 @@ def test_harmless_setting_is_accepted(folder, service):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
-def test_path_must_stay_inside_both_through_its_links_and_by_its_letters(folder, monkeypatch):
+def test_path_must_stay_inside_both_lexically_and_after_resolving_links(folder, monkeypatch):
     (folder / "a/b/c").mkdir(parents=True)
     (folder / "deep").symlink_to("a/b/c")
     (folder / "a/b/top").symlink_to("../..")

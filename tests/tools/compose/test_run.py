@@ -75,7 +75,7 @@ def wait_for_line(run, name, text, count=1):
     wait_until(lambda: sum(text in line for line in run.observer.lines[name]) >= count, f"{name}: {text}", SECONDS)
 
 
-def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
+def test_project_can_be_tapped_faulted_and_removed(engine, tmp_path, context):
     folder = shutil.copytree(PROJECT, tmp_path / "Trabalho $1 ção")
     before, seen, events, progress = files_of(folder), Seen(), [], []
     with ProjectRun(engine, folder, seen, sink=events.append) as run:
@@ -173,7 +173,7 @@ except RuntimeError:
 """
 
 
-def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
+def test_project_stays_inside_its_sandbox(engine, tmp_path, monkeypatch):
     monkeypatch.setenv("TEACHER", "secret")
     (tmp_path / ".env").write_text("OWN=theirs\r\n", "utf-16")
     (tmp_path / "walls.py").write_text(WALLS_PROGRAM)
@@ -270,7 +270,7 @@ time.sleep(600)
 
 
 @pytest.mark.nightly("a further project in containers; CI injects faults into one")
-def test_loss_has_its_share_times_are_the_engines_and_a_filling_disk_stops_all(engine, tmp_path, monkeypatch):
+def test_loss_rate_and_engine_times_are_accurate_and_a_filling_disk_stops_the_run(engine, tmp_path, monkeypatch):
     true_time, seen, events = time.time, Seen(), []
     monkeypatch.setattr(time, "time", lambda: true_time() + 86_400)
     (tmp_path / "a.py").write_text(PINGING)
@@ -298,7 +298,7 @@ a: {build: {context: ., secrets: [s]}, command: cat /found}
 """
 
 
-def test_build_gets_its_own_secret_and_base_and_no_cache_of_the_user(engine, tmp_path, monkeypatch):
+def test_build_gets_its_own_secret_and_base_but_not_the_users_cache(engine, tmp_path, monkeypatch):
     if engine.traits.builder == "classic":
         pytest.skip("the classic builder has no secrets and no caches")
     monkeypatch.setenv("DOCKER_TEST_MARK", "variable of the user")

@@ -89,7 +89,7 @@ def test_textbook_lamport_clock_increases_with_every_event(events):
         assert history.events[departure].clock < history.events[arrival].clock
 
 
-def test_decreasing_lamport_value_of_an_older_journal_is_hidden():
+def test_decreasing_lamport_timestamp_in_an_older_journal_is_hidden():
     events = [
         Suspected(role="server", lane="s1", id="s1:a:1", clock=clock, name="s1", suspect="s2", reason="silence")
         for clock in (5, 4, 5, 6)

@@ -93,7 +93,7 @@ def start_lab(lab, start, up):
 
 
 @further_lab
-def test_damaged_server_and_a_blank_restart_name_the_reset_after_which_it_votes_again(lab, start_lab, start, call):
+def test_damaged_or_blank_server_suggests_a_reset_that_lets_it_vote_again(lab, start_lab, start, call):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     refused = call("exec", "restart lab2 --blank-disk", "--data", lab.first)
@@ -110,7 +110,9 @@ def test_damaged_server_and_a_blank_restart_name_the_reset_after_which_it_votes_
 
 @further_lab
 @pytest.mark.parametrize("loss", ["reset", "damage"])
-def test_first_machine_without_a_server_founds_no_rival_and_copies_the_messages_back(loss, lab, start_lab, up, call):
+def test_first_machine_without_a_server_rejoins_the_cluster_instead_of_creating_a_new_one(
+    loss, lab, start_lab, up, call
+):
     first, servers = start_lab(*NAMES)
     lab.wait_for_voter("lab2")
     assert first.end() == 0
@@ -132,7 +134,7 @@ def test_first_machine_without_a_server_founds_no_rival_and_copies_the_messages_
 
 
 @further_lab
-def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, start_lab, up, call, tmp_path):
+def test_following_the_servers_advice_replaces_a_lost_first_machine(lab, start_lab, up, call, tmp_path):
     first, servers = start_lab(*NAMES)
     servers["lab2"].wait_said("From the prompt of")
     first.kill()
@@ -150,7 +152,7 @@ def test_lost_first_machine_is_bypassed_and_replaced_as_the_servers_say(lab, sta
     wait_for_messages(up(*advised(new.errors(), "From now on, start Coreto on this"), base_port=lab.base_port).broker)
 
 
-def test_lab_without_a_majority_goes_on_when_its_servers_start_or_after_a_recovery(lab, start, up, call):
+def test_lab_without_a_majority_resumes_after_a_restart_or_a_recovery(lab, start, up, call):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")
     (guide,) = advised(first.errors(), "or machines are lost")
@@ -163,7 +165,7 @@ def test_lab_without_a_majority_goes_on_when_its_servers_start_or_after_a_recove
 
 
 @further_lab
-def test_status_names_two_reimaged_voters_and_the_recovery_that_helps(lab, start, up, call):
+def test_status_reports_two_reimaged_voters_and_suggests_a_working_recovery(lab, start, up, call):
     first = start("up", "--no-repl", "--data", lab.first)
     first.wait_said("Waiting for")
     for name in NAMES:
@@ -180,7 +182,7 @@ def test_status_names_two_reimaged_voters_and_the_recovery_that_helps(lab, start
     wait_for_messages(up(*advised(follow(call, recover).stdout, "Start it with")).broker)
 
 
-def test_key_of_a_server_is_replaced_only_by_a_code_that_admits_it(lab, start, start_lab):
+def test_server_key_is_replaced_only_by_a_valid_join_code(lab, start, start_lab):
     own_key, folder = read_key(lab.first), lab.folder / "lab2"
     stranger = start(*lab.server("lab2"), "--join", make_key().code)
     stranger.wait_said("is listening on")
@@ -191,7 +193,7 @@ def test_key_of_a_server_is_replaced_only_by_a_code_that_admits_it(lab, start, s
     wait_until(lambda: (folder / KEY_FILE).exists() and read_key(folder) == own_key, "the code is stored", SECONDS)
 
 
-def test_last_server_of_a_lab_is_started_or_recovered_as_the_refusals_say(lab, start, up, call, tmp_path):
+def test_following_the_error_advice_starts_or_recovers_the_last_lab_server(lab, start, up, call, tmp_path):
     folder = lab.folder / "lab2"
     server, recover = advised(call("up", "--data", folder).stderr, "belongs to the single server", HOST=ADDRESS)
     alone = start(*server, *lab.flags("lab2"))
@@ -212,7 +214,7 @@ def test_backup_of_a_joined_server_is_restored_and_started(lab, up, call, tmp_pa
     assert len(cluster.servers) == 3
 
 
-def test_new_server_joins_with_the_code_that_the_advised_command_prints(lab, start_lab, start, call, tmp_path):
+def test_new_server_joins_with_the_code_from_the_suggested_command(lab, start_lab, start, call, tmp_path):
     first, _servers = start_lab("lab2")
     address = f"tcp://{ADDRESS}:{lab.base_port + JOINED[-1]}"
     new = ["server", "--name", "new", "--data", tmp_path / "new", "--host", ADDRESS, "--base-port", lab.base_port]

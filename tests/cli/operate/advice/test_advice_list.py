@@ -40,13 +40,13 @@ def advice():
     return [each for each in messages_with_commands() if each in ours and COMMAND.search(MENTION.sub("", each))]
 
 
-def test_every_message_that_advises_a_command_is_followed_by_a_test(advice):
+def test_every_suggested_command_is_covered_by_a_test(advice):
     followed = {call.args[1].value for call in calls_in(TESTS.rglob("test_*.py"), "advised")}
     assert len(advice) > 30
     assert [message for message in advice if not any(words in message for words in followed)] == []
 
 
-def test_advised_command_that_changes_files_names_its_folder(advice):
+def test_suggested_command_that_changes_files_includes_its_folder(advice):
     """Without --data it would change the default folder, which may hold another cluster."""
     for message in advice:
         for command in re.findall(r"coreto (?:reset|recover|restore|move-log)[^`]*", MENTION.sub("", message)):
@@ -61,7 +61,7 @@ def test_notice_is_short():
 
 
 @pytest.mark.parametrize("language", texts.LANGUAGES)
-def test_page_that_a_message_names_exists(language, call):
+def test_every_page_mentioned_in_a_message_exists(language, call):
     names = set(re.findall(r"`coreto guide ([a-z-]+)`", " ".join(messages_with_commands())))
     all_chapters = list(chapters(documents(), language))
     assert names >= {"lab", "operations"}

@@ -64,7 +64,7 @@ def has_messages(data):
             wait_for_messages(server["address"])
 
 
-def test_stopped_cluster_is_started_by_the_command_that_each_refusal_names(data, call, up):
+def test_command_suggested_by_each_error_starts_the_stopped_cluster(data, call, up):
     (command,) = advised(call("exec", "servers", "--data", data).stderr, "No running cluster is using the folder")
     assert advised(call("admin", "list", "--data", data).stderr, "No cluster is running on the folder") == [command]
     assert advised(call("recover", "--new-cluster", "--data", data).stderr, "are intact: just start") == [command]
@@ -110,7 +110,7 @@ def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, back
     has_messages(tmp_path / "new")
 
 
-def test_only_server_that_a_script_blanks_is_restored_from_its_copy(tmp_path, call):
+def test_single_server_wiped_by_a_script_is_restored_from_its_copy(tmp_path, call):
     data = tmp_path / "my class"
     with running(plan(data=data, servers=1)) as cluster:
         write_messages(cluster.info()["broker"])
@@ -127,7 +127,7 @@ def test_cluster_that_a_script_resets_is_restored_from_its_copy(data, tmp_path, 
     has_messages(tmp_path / "new")
 
 
-def test_cluster_with_only_blank_disks_is_restored_from_the_copy_that_start_and_recovery_name(data, tmp_path, call):
+def test_cluster_with_only_blank_disks_is_restored_from_the_suggested_copy(data, tmp_path, call):
     folder = DataFolder(data)
     for former in read_contents(folder).identities:
         blank_disk(folder, former.name)
@@ -140,7 +140,7 @@ def test_cluster_with_only_blank_disks_is_restored_from_the_copy_that_start_and_
     has_messages(tmp_path / "new")
 
 
-def test_machine_with_only_a_server_is_told_how_to_check_the_cluster(data, tmp_path, call):
+def test_server_only_machine_explains_how_to_check_the_cluster(data, tmp_path, call):
     lock = FolderLock(tmp_path / SERVER_LOCK)
     assert lock.take()
     said = call("exec", "status", "--data", tmp_path).stderr
@@ -182,7 +182,7 @@ def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_m
     has_messages(data)
 
 
-def test_start_without_a_coordinator_names_the_doctor_who_changes_nothing(data, call, monkeypatch):
+def test_start_without_a_coordinator_suggests_doctor_which_changes_nothing(data, call, monkeypatch):
     def never_ready(events, *arguments, create=ClusterEvents.__init__):
         create(events, *arguments)
         events.ready.set = lambda: None
@@ -195,7 +195,7 @@ def test_start_without_a_coordinator_names_the_doctor_who_changes_nothing(data, 
     has_messages(data)
 
 
-def test_backup_that_an_upgrade_names_has_the_messages_of_the_old_folder(tmp_path, call):
+def test_upgrade_backup_contains_the_old_folders_messages(tmp_path, call):
     def histories(folder):
         with running(plan(data=folder, say=said.append)) as up, Client(up.broker, context=up.context) as client:
             return [row.message for channel in client.channels() for row in client.history(channel=channel)]
@@ -206,7 +206,7 @@ def test_backup_that_an_upgrade_names_has_the_messages_of_the_old_folder(tmp_pat
     assert histories(tmp_path / "new") == before != []
 
 
-def test_page_is_reached_by_the_commands_that_a_cluster_without_a_prompt_names(data, start, up, call):
+def test_cluster_without_a_prompt_suggests_commands_that_open_the_web_interface(data, start, up, call):
     without = up(["up", "--no-page", "--data", data])
     refused = call("exec", "page", "--data", data)
     (command,) = advised(refused.stdout + refused.stderr, "This cluster has no web interface")
@@ -238,7 +238,7 @@ def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(d
 
 
 @pytest.mark.nightly("starts a process for each role; CI follows the advice to recover in a lab")
-def test_survivor_of_two_lost_disks_names_them_and_is_recovered(tmp_path, start, up, call):
+def test_last_server_reports_two_lost_disks_and_can_be_recovered(tmp_path, start, up, call):
     layout = Layout(tmp_path)
 
     def server(name, *more):
@@ -261,7 +261,7 @@ def test_survivor_of_two_lost_disks_names_them_and_is_recovered(tmp_path, start,
     wait_for_messages(up(*advised(follow(call, command).stdout, "Start it with")).broker)
 
 
-def test_roles_that_are_advised_for_external_servers_start(start, call, tmp_path, monkeypatch):
+def test_roles_suggested_for_external_servers_can_be_started(start, call, tmp_path, monkeypatch):
     """External servers keep the messages, so there are none of ours to find."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     refused = call("up", "--ephemeral", "--foreign-servers", "--listen", "0.0.0.0")

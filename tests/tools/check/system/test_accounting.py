@@ -113,7 +113,7 @@ def test_crash_during_a_fault_is_named_in_the_first_verdict():
 
 
 @pytest.mark.parametrize("habit", [UnservedBot, BotWithItsOwnBroker])
-def test_unserved_bot_is_wrong_and_its_silent_server_is_asked_about_once(habit):
+def test_unserved_bot_fails_and_its_silent_server_gives_one_question(habit):
     verdicts = verdicts_of(planted(habit, 2))
     assert verdicts["P4"].result == "wrong"
     assert "bot-3" in verdicts["P4"].cause
@@ -125,7 +125,7 @@ def test_topics_with_a_terminator_pass_every_rule():
 
 
 @pytest.mark.parametrize("seed", range(4, 4 + 4 * repetitions(3), 4))
-def test_correct_project_is_never_wrong_wherever_its_recording_ends(seed):
+def test_correct_project_never_fails_wherever_its_recording_ends(seed):
     case = case_of(seed)
     assert case.removal is None
     record = recording_of(case).record
@@ -134,6 +134,6 @@ def test_correct_project_is_never_wrong_wherever_its_recording_ends(seed):
         assert [(verdict.rule, verdict.cause) for verdict in verdicts if verdict.result == "wrong"] == [], share
 
 
-def test_defect_that_was_recorded_stays_wrong_when_the_recording_is_full():
+def test_recorded_defect_still_fails_when_the_recording_is_full():
     report = judge(cut_short(recording_of(named("ChoosesInsideTheLoop")).record, 0.9))
     assert report.results()["P19"] == "wrong"

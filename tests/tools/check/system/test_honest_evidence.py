@@ -19,7 +19,7 @@ def not_ok(report):
     return {rule: result for rule, result in report.results().items() if result != "ok"}
 
 
-def test_every_ok_counts_its_cases_and_names_what_it_left_out():
+def test_every_pass_counts_its_cases_and_lists_what_was_skipped():
     causes = {rule: one.cause for rule, one in verdicts_of(named()).items()}
     assert [rule for rule, cause in causes.items() if not re.search(r"Cases examined: [1-9]", cause)] == []
     examined_in_full = [rule for rule, cause in causes.items() if "Not examined: " not in cause]
@@ -60,7 +60,7 @@ def test_timestamp_and_clock_are_looked_for_in_every_message(habit, part, result
 
 
 @pytest.mark.parametrize(("body", "result"), [(b"READY", "ok"), (msgpack.packb({"op": "result"}), "differs")])
-def test_message_to_the_broker_is_left_out_only_if_it_is_a_bare_signal(body, result):
+def test_message_to_the_broker_is_skipped_only_if_it_is_a_bare_signal(body, result):
     class Reports:
         class World:
             server_socket = "DEALER"
@@ -135,7 +135,7 @@ class ReadsTheChannelUnderAnotherName:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_defect_outside_the_usual_messages_gets_no_ok(case, rule, result, words):
+def test_defect_outside_the_usual_messages_does_not_pass(case, rule, result, words):
     verdict = verdicts_of(case)[rule]
     assert (verdict.result, words in verdict.cause) == (result, True)
 
@@ -150,7 +150,7 @@ class AnnouncesOnAnotherTopic:
 
 
 @pytest.mark.parametrize("who", ["group", "teacher"])
-def test_corrected_topic_of_elections_is_still_not_the_demanded_one(who):
+def test_corrected_election_topic_still_fails_the_required_topic_rule(who):
     record = recording_of(planted(AnnouncesOnAnotherTopic, 4)).record
     verdict = next(
         one for one in judge(record, **{who: Corrections(election_topic="_servers")}).verdicts if one.rule == "P29"
@@ -159,7 +159,7 @@ def test_corrected_topic_of_elections_is_still_not_the_demanded_one(who):
 
 
 @pytest.mark.parametrize("is_in_project", [True, False])
-def test_group_that_corrects_a_wrong_away_gets_a_question_and_no_points(is_in_project):
+def test_correction_that_hides_a_failure_gets_a_question_and_no_points(is_in_project):
     class FirstBotHasNoTimestamp:
         class World:
             bots = ("bot-1", "bot-2", "bot-3")

@@ -20,23 +20,23 @@ def results_of(case):
 
 
 @pytest.mark.parametrize("seed", range(repetitions(4)))
-def test_crossed_seed_gets_no_false_verdict(seed):
+def test_combined_variations_get_no_false_verdict(seed):
     case = case_of(seed)
     assert [one for one in outcomes(case, results_of(case)) if one[1] in ("false wrong", "false ok", "missed")] == []
 
 
-def test_each_rule_names_a_removal_that_breaks_it():
+def test_each_rule_has_a_removed_feature_that_breaks_it():
     removals = {one.name: one.breaks for one in variation.REMOVALS}
     assert [rule.number for rule in RULES if rule.number not in removals.get(rule.planted_defect, ())] == ["P1", "P2"]
 
 
-def test_system_without_a_coordinator_neither_asks_nor_elects_nor_announces():
+def test_system_without_a_coordinator_fails_the_sync_election_and_announcement_rules():
     results = results_of(named("NoCoordinator", "Nonsense"))
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
 
 @pytest.mark.nightly("a further system that announces nobody; CI has one in test_system_rules.py")
-def test_copies_on_the_topic_of_elections_announce_nobody():
+def test_replicated_copies_on_the_election_topic_are_not_announcements():
     assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
 
 
@@ -49,13 +49,13 @@ def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_c
     ("seed", "field"),
     [(196, "differs"), pytest.param(264, "ok", marks=pytest.mark.nightly("a further seed; CI has 196"))],
 )
-def test_number_of_a_request_is_not_taken_for_its_clock(seed, field):
+def test_request_number_is_not_mistaken_for_a_clock(seed, field):
     """In seed 196, the reference has no clock."""
     results = results_of(case_of(seed))
     assert [results[rule] for rule in ("P21", "P22", "P23")] == [field, "ok", "ok"]
 
 
-def test_values_of_an_uncertain_clock_field_accuse_nobody():
+def test_uncertain_clock_field_causes_no_failure():
     results = results_of(named("Array", "HeartbeatCountsRequests", "PlainReference", part=3))
     assert (results["P21"], results["P23"]) == ("no verdict", "no verdict")
 
@@ -75,7 +75,7 @@ def test_values_of_an_uncertain_clock_field_accuse_nobody():
         ("PrintsInBoxes", {"part": 2}, "P34", "ok"),
     ],
 )
-def test_ok_needs_the_demanded_thing_itself(names, how, rule, result):
+def test_pass_needs_direct_evidence_of_the_requirement(names, how, rule, result):
     assert results_of(named(*names.split(), **how))[rule] == result
 
 
@@ -92,15 +92,15 @@ def test_few_messages_in_another_channel_are_enough():
     assert results_of(case_of(70, "second"))["P14"] == "wrong"
 
 
-def test_number_of_a_request_is_not_taken_for_its_kind():
+def test_request_number_is_not_mistaken_for_its_kind():
     assert set(results_of(case_of(344)).values()) == {"ok"}
 
 
-def test_login_without_a_timestamp_hides_no_kind():
+def test_login_without_a_timestamp_hides_no_request_kind():
     assert [rule for rule, result in results_of(case_of(1334)).items() if result == "wrong"] == ["P10"]
 
 
-def test_protobuf_that_happens_to_be_a_map_of_messagepack_keeps_its_timestamp():
+def test_protobuf_that_also_parses_as_a_messagepack_map_keeps_its_timestamp():
     assert results_of(case_of(1457))["P10"] == "ok"
 
 
@@ -113,11 +113,11 @@ def test_early_heartbeats_do_not_make_up_for_a_long_silence():
 
 
 @pytest.mark.nightly("a further seed that announces nobody; CI has such a system in test_system_rules.py")
-def test_signs_of_life_announce_nobody_while_one_server_is_down():
+def test_heartbeats_are_not_announcements_while_one_server_is_down():
     assert results_of(case_of(254))["P29"] == "wrong"
 
 
-def test_server_that_dies_of_the_checks_request_is_not_blamed_for_its_buffer():
+def test_server_crashed_by_a_checker_request_is_not_blamed_for_its_buffer():
     class DiesOfAList:
         class Server:
             def on_channels(self, request):
@@ -149,7 +149,7 @@ def test_servers_that_miss_their_first_election_are_restarted_before_a_second_lo
     assert report_of(recording).results()["P29"] == "wrong"
 
 
-def test_survivor_that_had_already_made_itself_the_coordinator_owes_no_announcement():
+def test_survivor_that_is_already_coordinator_need_not_announce():
     class SplitsBeforeTheKill:
         class World:
             def files(self, name):
@@ -180,7 +180,7 @@ def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
     assert (results["P33"], results["P19"], results["P4"]) == ("ok", "ok", "ok")
 
 
-def test_file_that_the_kill_tears_is_fragile_and_not_wrong():
+def test_file_torn_by_a_kill_is_fragile_and_not_wrong():
     class Torn:
         class World:
             def on_kill(self, name):
@@ -195,7 +195,7 @@ def test_file_that_the_kill_tears_is_fragile_and_not_wrong():
     assert results_of(planted(Torn, 1))["P11"] == "fragile"
 
 
-def test_neighbours_file_without_a_name_in_one_folder_is_no_copy():
+def test_neighbours_unnamed_file_in_a_shared_folder_is_not_a_replica():
     class Numbered:
         class World:
             def volume(self, server):
@@ -216,7 +216,7 @@ def test_record_gives_the_same_verdicts_when_it_is_read_again():
     assert judge(recording.record) == report_of(recording)
 
 
-def test_size_of_the_group_is_judged_only_if_it_is_given():
+def test_group_size_is_checked_only_if_given():
     record = recording_of(named(part=1)).record
     unknown = msgspec.structs.replace(
         record.edition, numbers=msgspec.structs.replace(record.edition.numbers, members=None)

@@ -280,7 +280,7 @@ def test_correct_system_that_looks_unusual_gets_every_point(case):
     assert {one.result for one in verdicts_of(case).values()} == {"ok"}
 
 
-def test_server_that_hangs_at_a_request_of_the_check_is_not_blamed_for_its_silence():
+def test_server_that_hangs_on_a_checker_request_is_not_blamed_for_its_silence():
     class Hangs:
         class Server:
             is_stuck = False
@@ -293,19 +293,19 @@ def test_server_that_hangs_at_a_request_of_the_check_is_not_blamed_for_its_silen
     assert (verdict.result, "responding after a request from the checker" in verdict.cause) == ("no verdict", True)
 
 
-def test_check_takes_the_key_of_its_clock_from_a_bot_that_sends_one():
+def test_checker_copies_its_clock_key_from_a_bot():
     messages = recording_of(in_2025(planted(FirstBotSendsNoClock, 4))).traffic.direct_messages
     assert next(one for one in messages if one.sender == "coreto").value_of("data", "lamport")
 
 
-def test_quick_refusals_during_an_outage_count_as_a_standstill_and_get_their_own_advice():
+def test_fast_refusals_during_an_outage_count_as_a_stall_with_specific_advice():
     report = report_of(recording_of(named("RefusesWithoutAllPeers")))
     verdict = next(one for one in report.verdicts if one.rule == "P33")
     assert (verdict.result, "carry on when a server is down" in verdict.fix) == ("wrong", True)
     assert float(re.findall(r"reply was ([\d.]+) s", report.fault_costs[0])[0]) > 20
 
 
-def test_unprinted_message_is_shown_with_the_log_of_its_moment():
+def test_unprinted_message_is_shown_with_the_surrounding_log():
     class PrintsOnlyTheTime:
         class Server:
             def show(self, verb, message):
@@ -316,7 +316,7 @@ def test_unprinted_message_is_shown_with_the_log_of_its_moment():
 
 
 @pytest.mark.parametrize(("quiet_seconds", "period"), [(1.4, 1.4), (2.5, None)])
-def test_steady_period_is_a_timer_only_if_it_holds_while_the_check_is_quiet(quiet_seconds, period):
+def test_steady_period_counts_as_a_timer_only_while_the_checker_is_idle(quiet_seconds, period):
     busy = [Interval(1.4, count, count, is_quiet=False) for count in (3, 4, 4, 12, 4, 3)]
     assert timer_seconds([*busy, Interval(quiet_seconds, 4, 4, is_quiet=True)]) == period
 
@@ -325,14 +325,14 @@ def with_rule(monkeypatch, number, **changes):
     monkeypatch.setattr(catalogue, "RULES", [msgspec.structs.replace(catalogue.SYSTEM_RULES[number], **changes)])
 
 
-def test_ok_that_the_tap_contradicts_is_a_question(monkeypatch):
+def test_pass_contradicted_by_the_tap_becomes_a_question(monkeypatch):
     with_rule(monkeypatch, "P23", judge=lambda _facts: ok("Fine."))
     report = report_of(recording_of(named("DeafBot")))
     assert report.results() == {"P23": "no verdict"}
     assert report.findings[0] in report.verdicts[0].cause
 
 
-def test_rule_without_demands_is_only_advice(monkeypatch):
+def test_rule_without_requirements_is_only_advice(monkeypatch):
     with_rule(monkeypatch, "P2", demands=(), judge=lambda _facts: wrong("Too large."))
     assert verdicts_of(named(part=1))["P2"].result == "fragile"
 
@@ -353,7 +353,7 @@ def test_status_of_a_reply_is_read_from_whole_words(fields, is_success):
     assert status_of(fields.items()).is_success is is_success
 
 
-def test_word_inside_another_word_says_nothing():
+def test_substring_is_not_read_as_a_status_word():
     assert [says("election", kind) for kind in ("select_channel", "startElection", "REQ_ELEICAO")] == [
         False,
         True,
@@ -361,13 +361,13 @@ def test_word_inside_another_word_says_nothing():
     ]
 
 
-def test_weights_of_the_course_cover_every_rule_with_the_points_of_the_marking_sheet():
+def test_course_weights_cover_every_rule_and_match_the_marking_sheet():
     weights = read_weights("course")
     assert (set(weights), sum(weights.values())) == (set(catalogue.SYSTEM_RULES), pytest.approx(8.5))
 
 
 @pytest.mark.parametrize(("announcers", "result"), [("aabb", None), ("aba", "fragile")])
-def test_one_takeover_after_a_restart_is_not_taken_for_competing_coordinators(announcers, result):
+def test_one_takeover_after_a_restart_is_not_mistaken_for_competing_coordinators(announcers, result):
     claims = [SimpleNamespace(server=name, message=SimpleNamespace(author=name)) for name in announcers]
     facts = SimpleNamespace(announcements_between=lambda _since, _until: claims)
     conclusion = election._has_competing_coordinators(facts, 0.0, 1.0)

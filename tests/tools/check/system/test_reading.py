@@ -48,7 +48,7 @@ def check(tmp_path, capsys):
     return run
 
 
-def test_student_corrects_a_row_with_the_offered_line_and_the_record_stays_as_it_was(check, tmp_path):
+def test_suggested_correction_fixes_a_row_without_changing_the_record(check, tmp_path):
     status, text = check("")
     offered = text[text.index("      [tap]\n") :].partition("\n\n")[0]
     assert (status, '= "copy"  # announcement' in offered) == (3, True)
@@ -69,7 +69,7 @@ def test_student_corrects_a_row_with_the_offered_line_and_the_record_stays_as_it
         '[client]\nkinds."peer/clock" = "time"\nlamport = "9"',
     ],
 )
-def test_bad_correction_gets_one_sentence_with_its_line(check, lines):
+def test_invalid_correction_gives_a_one_sentence_error_with_its_line(check, lines):
     status, text = check(lines)
     assert (status, "check.toml:2: " in text, len(text.splitlines())) == (2, True, 1)
 
@@ -91,14 +91,14 @@ def test_correction_of_the_group_is_marked_for_the_teacher():
 
 
 @pytest.mark.nightly("judges the record twice more; CI has a correction of a student and of the teacher")
-def test_correction_that_the_experiments_would_have_needed_asks_for_a_new_run():
+def test_correction_that_affects_the_experiments_requires_a_new_run():
     record = msgspec.structs.replace(misread_record(), actions=misread_record().actions[:1])
     rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
     causes = {one.rule: one.cause for one in judge(record, teacher=Corrections.of_rows(rows)).verdicts}
     assert "a verdict needs a new run" in causes["P29"]
 
 
-def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decisions(tmp_path):
+def test_teachers_correction_persists_and_keeps_older_decisions(tmp_path):
     outputs = Outputs(folder=misread_class(tmp_path), weights=read_weights(None))
     older = '# mine\nformat = 1\n[[decision]]\ngroup = "g1"\nrule = "P2"\nresult = "wrong"\n'
     (tmp_path / "decisions.toml").write_text(older, "utf-8")
@@ -120,7 +120,7 @@ def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decision
     ("group", "row", "words"),
     [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no system check for a group")],
 )
-def test_correction_of_the_teacher_that_fits_nothing_names_its_line_until_it_is_taken_back(tmp_path, group, row, words):
+def test_unmatched_teacher_correction_reports_its_line_until_removed(tmp_path, group, row, words):
     book = Gradebook(read_class(misread_class(tmp_path)), Outputs(folder=tmp_path, weights=read_weights(None)))
     add_decisions(book.path, [RowCorrection("g1", "kinds/peer/clock", "time"), RowCorrection(group, row, "time")])
     book.read()
@@ -131,7 +131,7 @@ def test_correction_of_the_teacher_that_fits_nothing_names_its_line_until_it_is_
     assert list(book.unused()) == []
 
 
-def test_row_with_any_name_comes_back_from_the_file_and_a_bad_meaning_names_its_line(tmp_path):
+def test_row_with_any_name_round_trips_and_an_invalid_meaning_reports_its_line(tmp_path):
     path, name = tmp_path / "decisions.toml", 'peer/“a”  "\n\x7f\xa0é😀'
     add_decisions(path, [RowCorrection("g1", f"kinds/{name}", "")])
     assert read_row_corrections(path)["g1"].kinds == {name: ""}
@@ -140,7 +140,7 @@ def test_row_with_any_name_comes_back_from_the_file_and_a_bad_meaning_names_its_
         read_row_corrections(path)
 
 
-def test_words_of_a_group_stay_text_in_the_reading():
+def test_group_text_is_escaped_in_the_reading():
     class Markup:
         class Codec:
             def words(self):

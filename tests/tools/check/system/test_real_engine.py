@@ -17,7 +17,7 @@ from tests.tools.check.system.simulation import PROJECT
 
 
 @pytest.mark.timeout(900)
-def test_project_that_speaks_json_breaks_only_that_demand_and_is_judged_again_from_its_record(engine, tmp_path):
+def test_json_project_fails_only_that_requirement_and_can_be_rechecked_from_its_record(engine, tmp_path):
     shutil.copytree(PROJECT, tmp_path / "group/src")
     (tmp_path / "group/src/.env").write_text("HABITS=json\n")
 

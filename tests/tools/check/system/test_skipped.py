@@ -52,7 +52,7 @@ def test_contradictory_reply_to_a_bot_is_a_question():
         ("coordinator", "unknown", ""),
     ],
 )
-def test_error_in_a_text_ignores_names_and_negations(key, value, error):
+def test_error_detection_ignores_names_and_negations(key, value, error):
     assert error_in_text([(key, value)], {"falha"}) == error
 
 
@@ -120,7 +120,7 @@ def sending(op, body_of):
     return OtherBody
 
 
-def test_bare_name_announces_every_winner():
+def test_bare_name_counts_as_a_winner_announcement():
     record = recording_of(planted(sending("announce", lambda message: message["coordinator"].encode()), 4)).record
     report = judge(record)
     assert [report.results()[rule] for rule in ("P10", "P28", "P29", "P30")] == ["wrong", "ok", "ok", "ok"]
@@ -162,7 +162,7 @@ def test_correct_system_that_is_easily_misread_gets_no_question(case):
     assert not_ok(verdicts_of(case)) == {}
 
 
-def test_broker_with_a_proxy_but_no_server_gives_one_question_with_its_cause():
+def test_broker_and_proxy_without_a_server_give_one_question_with_the_cause():
     class ServersBind:
         class World:
             absent = ("proxy",)

@@ -96,7 +96,7 @@ def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule)
 
 
 @further
-def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_nor_announce():
+def test_servers_that_rely_on_the_reference_fail_the_sync_election_and_announcement_rules():
     results = not_ok(recorded("reference-elects", part=4, servers=3))
     assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
 
@@ -111,12 +111,12 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
         ("prints-no-mark", {"part": 2}, {"P17": "no verdict", "P19": "differs"}),  # its bots keep one channel
     ],
 )
-def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):
+def test_unspecified_or_unobservable_behaviour_does_not_fail(habits, how, expected):
     assert not_ok(recorded(habits, **how)) == expected
 
 
 @further
-def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
+def test_time_requests_that_begin_after_the_kill_need_a_second_try():
     record = recorded("late-sync", part=4)
     assert judge(record).results()["P27"] == "ok"
     first_try = msgspec.structs.replace(record, actions=record.actions[:2])
@@ -125,20 +125,20 @@ def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from
 
 
 @further
-def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maximum():
+def test_reference_that_echoes_the_clock_fails_both_lamport_rules():
     assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
 
 
 @further
 @pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
-def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
+def test_missed_first_announcements_do_not_change_the_verdicts(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
     assert "No coordinator was active after startup" in " ".join(judge(record).remarks)
 
 
 @further
-def test_return_that_goes_unheard_counts_although_a_later_one_is_lucky():
+def test_missed_rejoin_counts_even_if_a_later_one_succeeds():
     assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
 
 
@@ -146,13 +146,13 @@ def test_server_that_loses_all_early_messages_but_stores_later_ones_is_fragile()
     assert not_ok(recorded("loses-early-marks", part=2)) == {"P20": "fragile"}
 
 
-def test_election_is_withheld_if_no_server_can_announce_its_result():
+def test_election_gets_no_verdict_if_no_server_can_announce_its_result():
     results = not_ok(recorded("no-publisher", part=4))
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
 
 
 @further
-def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
+def test_announcing_at_every_start_earns_no_credit_for_checker_restarts():
     record = recorded("usurps no-catch-up", part=4)
     assert sum(act.kind == "kill" for act in record.actions) == 2
     results = not_ok(record)
@@ -160,7 +160,7 @@ def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_rest
 
 
 @further
-def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
+def test_advice_for_servers_that_never_request_the_time_names_the_announced_coordinator():
     record = recorded("usurps no-catch-up", part=4, servers=3)
     verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
     assert verdict.result == "wrong"
@@ -179,26 +179,26 @@ def test_first_cause_is_named_even_if_its_rule_comes_later():
     assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
 
 
-def test_report_says_what_a_cut_cost():
+def test_report_shows_the_impact_of_a_partition():
     _death, cut = judge(recorded("")).fault_costs
     accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
     assert cut.startswith("While cut off from the other servers, s1 still accepted")
     assert lacking == accepted > 0
 
 
-def test_page_of_a_group_names_its_language_and_what_a_cut_cost():
+def test_group_page_shows_its_language_and_the_impact_of_a_partition():
     page = group_page(GroupResults("g1", system=judge(recorded(""))))
     assert '<html lang="en">' in page
     assert "<h2>Beyond the assignment (not graded)</h2>" in page
     assert "While cut off from the other servers" in page
 
 
-def test_missing_reference_leaves_no_question_about_its_list_and_heartbeats():
+def test_missing_reference_raises_no_questions_about_its_list_or_heartbeats():
     results = not_ok(recorded("no-reference", part=3))
     assert results == {"P24": "wrong", "P25": "wrong", "P26": "wrong"}
 
 
-def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
+def test_failed_verdict_includes_its_requirement_messages_and_time():
     verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
     assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
     assert verdict.cause.endswith(("The same applies to b1.", "The same applies to b2."))
@@ -208,7 +208,7 @@ def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
     assert 0 < reply.time <= request.time <= other_request.time == verdict.time
 
 
-def test_record_is_judged_again_for_an_earlier_part_but_not_for_a_later_one():
+def test_record_can_be_rechecked_for_an_earlier_part_but_not_a_later_one():
     record = recorded("bot-deaf-clock", part=3)
     assert set(judge(record, small_edition(part=2)).results().values()) == {"ok"}
     later = judge(record, small_edition()).results()

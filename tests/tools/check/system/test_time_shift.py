@@ -42,7 +42,7 @@ def test_whole_seconds_in_another_time_zone_are_shifted_in_each_format(disguises
     assert "server-1 followed" in p27(report_of(recording_of(planted(LocalSeconds, 4, *disguises)))).cause
 
 
-def test_follower_whose_clock_was_always_ahead_has_not_followed():
+def test_follower_whose_clock_was_always_ahead_does_not_count_as_synchronized():
     class Ahead:
         class Server:
             def timestamp(self):
@@ -51,7 +51,7 @@ def test_follower_whose_clock_was_always_ahead_has_not_followed():
     assert "server-1 did not follow" in p27(report_of(recording_of(planted(Ahead, 4)))).cause
 
 
-def test_reply_with_a_time_that_cannot_be_shifted_tests_nothing():
+def test_reply_with_an_unshiftable_time_is_inconclusive():
     class TellsTheTimeOfDay:
         class Server:
             def on_clock(self, request):
@@ -60,7 +60,7 @@ def test_reply_with_a_time_that_cannot_be_shifted_tests_nothing():
     assert "did not test" in p27(report_of(recording_of(planted(TellsTheTimeOfDay, 4)))).cause
 
 
-def test_check_lets_restarted_servers_report_to_the_broker_before_it_sends_a_request():
+def test_checker_waits_for_restarted_servers_to_register_before_sending_a_request():
     class BrokerDropsWhoHasNotReported:
         class World:
             server_socket = "DEALER"
