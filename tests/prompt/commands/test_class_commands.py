@@ -29,6 +29,7 @@ def type_line(session, line):
         ("/class slow 0", ("slow", 0), "off"),
         ('/class mute "ana souza"', ("mute", "ana souza"), "anybody else at 192.168.0.23"),
         ("/class unmute @ana", ("unmute", "ana"), "can write again"),
+        ("/class mute Bia", ("mute", "bia"), "bia"),
         ("/class hide @ana", ("hide", "ana"), "are hidden"),
     ],
 )

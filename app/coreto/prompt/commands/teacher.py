@@ -14,6 +14,7 @@ from coreto.client.bot import CHANNELS, bot_names
 from coreto.launcher.admin.requests import Bots
 from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.prompt.chat.partial_answers import list_label
+from coreto.prompt.chat.typed_names import matching_conversation
 from coreto.prompt.cluster.invitation import invite
 from coreto.prompt.commands.cluster import index_of, refuse_if_replaced
 from coreto.prompt.errors import UsageError, refused
@@ -74,9 +75,9 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
         case "slow" if (seconds := whole_number(rest, SLOW_SECONDS_MAX)) is not None:
             return _set_slow_mode(session, seconds)
         case "mute" if rest:
-            return Done(_mute(session, _user_name(rest)))
+            return Done(_mute(session, _existing_user(session, rest)))
         case "unmute" if rest:
-            user = _user_name(rest)
+            user = _existing_user(session, rest)
             session.chat.moderate("unmute", user=user)
             return Done(_("{user} can write again.", user=user))
         case "hide" if rest:
@@ -175,6 +176,11 @@ def _user_name(text: str) -> str:
         return clean_name(text.strip(QUOTES).removeprefix("@").strip(QUOTES))
     except RefusalError as refusal:
         raise refused(refusal) from None
+
+
+def _existing_user(session: ChatSession, text: str) -> str:
+    """Like `_user_name`, in any case. Decisions that can't be undone need the exact name."""
+    return matching_conversation(_user_name(text), session.chat.users())
 
 
 def _current_rules(session: ChatSession) -> Facts:

@@ -136,7 +136,7 @@ const pt = {
   keepTogether: (line) => `Manter as linhas juntas, como um só texto: ${line.slice(0, 30)}…`,
   runEach: "Executar os comandos um por um", runAndSend: "Executar os comandos e enviar as outras linhas para a conversa aberta",
   looksDirect: "Isto parece uma mensagem direta ou um comando. Se for, feche este aviso e comece a linha com /message ou /join.",
-  noneOpen: "Nenhuma conversa", chooseOne: "Nada será enviado até você escolher uma conversa.", writeNowhere: "Escolha uma conversa", draft: "Rascunho", newLine: "Nova linha",
+  noneOpen: "Sem conversa", chooseOne: "Nada será enviado até você escolher uma conversa.", writeNowhere: "Escolha uma conversa", draft: "Rascunho", newLine: "Nova linha",
   concealed: "Sua conversa direta foi fechada, porque esta tela pode estar no projetor.",
   backTo: (place) => `Voltar para ${place}`,
   sendTo: (place) => `Enviar para ${place}`,
