@@ -249,8 +249,8 @@ class Lesson:
     def _expect_stored(self, marker, *, must):
         if must and self.is_online and not self.muted:
             self._settle()
+            self.check_faults()  # first, because a killed server can't be asked what it has stored
             self._check_destinations()
-            self.check_faults()
             require(any(marker in markers for markers in self._stored().values()), "sent", f"{marker} was held back")
 
     # Helpers.
